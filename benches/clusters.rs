@@ -7,7 +7,7 @@ mod timing;
 use dump::{live_dump, manifests};
 use timing::Row;
 
-const ROWS: [Row; 11] = [
+const BENCHMARK_CASES: [Row; 11] = [
     ("run, 100 / 200", "run --no-out", || manifests(100, 200)),
     ("run, 300 / 600", "run --no-out", || manifests(300, 600)),
     ("run, 1,000 / 2,000", "run --no-out", || manifests(1_000, 2_000)),
@@ -22,5 +22,5 @@ const ROWS: [Row; 11] = [
 ];
 
 fn main() -> std::io::Result<()> {
-    timing::run(&ROWS, "cluster.json")
+    timing::run(&BENCHMARK_CASES, "cluster.json")
 }

@@ -9,9 +9,9 @@ use std::time::Instant;
 use rollproof::scenario;
 use rollproof::sim::{self, Watch};
 
-/// The number of worker nodes and pods in the unscaled scenario.
-const NODES: u64 = 5_000;
-const PODS: u64 = 150_000;
+/// The number of worker nodes in the benchmark scenario at scale factor 1.
+const BASE_WORKER_NODE_COUNT: u64 = 5_000;
+const BASE_POD_COUNT: u64 = 150_000;
 
 #[expect(clippy::print_stdout, clippy::disallowed_methods, reason = "a bench tells its figures, and takes the time")]
 fn main() {
@@ -32,13 +32,13 @@ fn main() {
     let outcome = finished.outcome;
     println!(
         "fleet-{}: {:?}, {} events, {:.1} simulated hours in {seconds:.1} s",
-        NODES * times,
+        BASE_WORKER_NODE_COUNT * times,
         outcome.verdict,
         outcome.events,
         outcome.sim_seconds / 3600.0
     );
     if let Some(bytes) = peak_resident_memory_bytes() {
-        println!("memory at its peak: {} MB, {} bytes a pod", bytes / 1_000_000, bytes / (PODS * times));
+        println!("memory at its peak: {} MB, {} bytes a pod", bytes / 1_000_000, bytes / (BASE_POD_COUNT * times));
     }
     outcome.reasons.iter().for_each(|reason| println!("{}: {}", reason.law, reason.message));
 }
@@ -49,7 +49,10 @@ fn scaled_scenario(text: &str, scale_factor: u64) -> String {
     let apps = text.matches("replicas = 500").count() as u64;
     let more: String = (apps + 1..=apps * scale_factor).map(|number| format!("app-{number}{app}\n")).collect();
     let text = text.replace("[app]\n", &format!("[app]\n{more}"));
-    text.replace(&format!("count = {NODES}"), &format!("count = {}", NODES * scale_factor))
+    text.replace(
+        &format!("count = {BASE_WORKER_NODE_COUNT}"),
+        &format!("count = {}", BASE_WORKER_NODE_COUNT * scale_factor),
+    )
 }
 
 /// The peak resident set size of this process.

@@ -7,7 +7,7 @@ use std::fmt::Write;
 use rollproof::scenario::shipped;
 use timing::Row;
 
-const ROWS: [Row; 8] = [
+const BENCHMARK_CASES: [Row; 8] = [
     ("book-ch18, one fault", "prove", book_chapter_18_scenario_toml),
     ("book-ch18, pairs of core", "prove --faults 2 --kinds core --laws completion", book_chapter_18_scenario_toml),
     ("10 nodes, 12 apps, one fault", "prove", || managed_cluster_toml(10, 12, 6)),
@@ -19,7 +19,7 @@ const ROWS: [Row; 8] = [
 ];
 
 fn main() -> std::io::Result<()> {
-    timing::run(&ROWS, "plan.toml")
+    timing::run(&BENCHMARK_CASES, "plan.toml")
 }
 
 fn book_chapter_18_scenario_toml() -> String {

@@ -14,11 +14,10 @@ use micro::time;
 use rollproof::base::{Name, Span, Time};
 use rollproof::engine::{Draws, Queue};
 
-/// A dummy event payload of 16 bytes.
 type DummyEventPayload = [u64; 2];
 
 /// The number of delays, a power of two. They are sampled in advance, so that sampling is not timed.
-const DELAY_COUNT: usize = 1 << 20;
+const PRESAMPLED_DELAY_COUNT: usize = 1 << 20;
 
 /// Queue sizes, from that of a small run to far beyond that of a large cluster.
 const QUEUE_SIZES: [usize; 4] = [50, 1_000, 100_000, 10_000_000];
@@ -33,19 +32,19 @@ fn main() {
 fn exponential_delays() -> Vec<Span> {
     let draws = Draws::new(1, 1);
     let wait = |i| (draws.at(0, Name(0), i).exponential() * 1e9) as u64;
-    (0..DELAY_COUNT as u64).map(|i| Span::nanos(wait(i))).collect()
+    (0..PRESAMPLED_DELAY_COUNT as u64).map(|i| Span::nanos(wait(i))).collect()
 }
 
 /// Delays that resemble a cluster's: half are 5 ms API calls, and half are 10 s timers.
 fn cluster_like_delays() -> Vec<Span> {
     let draws = Draws::new(2, 1);
     let increment = |i| if draws.at(0, Name(0), i).below(2) == 0 { Span::millis(5) } else { Span::secs(10) };
-    (0..DELAY_COUNT as u64).map(increment).collect()
+    (0..PRESAMPLED_DELAY_COUNT as u64).map(increment).collect()
 }
 
 fn bench_pop_and_push(distribution: &str, increments: &[Span]) {
     for pending in QUEUE_SIZES {
-        let spread = |i: usize| Time::ZERO + increments[i.wrapping_mul(7919) % DELAY_COUNT];
+        let spread = |i: usize| Time::ZERO + increments[i.wrapping_mul(7919) % PRESAMPLED_DELAY_COUNT];
         let mut next = increments.iter().cycle();
 
         let mut queue = Queue::new();

@@ -17,14 +17,14 @@ use rollproof::sim::{self, Watch};
 use rollproof::strategy::CATALOG;
 
 /// Seeds per sweep: a tenth of the 10,000 in the performance target.
-const SEEDS: u64 = 1_000;
+const SEEDS_PER_SWEEP: u64 = 1_000;
 
 fn main() {
     let book = load_scenario("book-ch18");
     bench_runs_with_new_seeds("run/book-ch18", &book);
     for jobs in [1, 2] {
-        let sweep = || sim::sweep(black_box(&book), 1..1 + SEEDS, jobs).map(|sweep| sweep.digest);
-        time(&format!("sweep/book-ch18/{SEEDS} seeds/{jobs} threads"), sweep);
+        let sweep = || sim::sweep(black_box(&book), 1..1 + SEEDS_PER_SWEEP, jobs).map(|sweep| sweep.digest);
+        time(&format!("sweep/book-ch18/{SEEDS_PER_SWEEP} seeds/{jobs} threads"), sweep);
     }
     // Performance target: with any strategy, one run of `book-ch18` takes at most 3 ms on one core.
     for name in CATALOG.iter().map(|strategy| strategy.entry.name).filter(|name| !["plan", "runbook"].contains(name)) {

@@ -6,7 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The layers of top-level modules, lowest first. Modules in the same layer must not import one another.
-const LAYERS: &[&[&str]] = &[
+const MODULE_LAYERS: &[&[&str]] = &[
     &["base"],
     &["engine"],
     &["config", "statistics"],
@@ -24,12 +24,12 @@ const LAYERS: &[&[&str]] = &[
 const FUNCTION_LINES_MAX: usize = 70;
 const FILE_LINES_MAX: usize = 600;
 
-fn sources() -> Vec<(PathBuf, String)> {
-    fn walk(folder: &Path, found: &mut Vec<PathBuf>) {
+fn read_source_files() -> Vec<(PathBuf, String)> {
+    fn collect_rust_files(folder: &Path, found: &mut Vec<PathBuf>) {
         for entry in fs::read_dir(folder).expect("src is readable") {
             let path = entry.expect("entry is readable").path();
             if path.is_dir() {
-                walk(&path, found);
+                collect_rust_files(&path, found);
             } else if path.extension().is_some_and(|extension| extension == "rs") {
                 found.push(path);
             }
@@ -37,17 +37,18 @@ fn sources() -> Vec<(PathBuf, String)> {
     }
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
     let mut found = Vec::new();
-    walk(&root, &mut found);
+    collect_rust_files(&root, &mut found);
     found.sort();
     let text = |path: &PathBuf| fs::read_to_string(path).expect("source is UTF-8");
     found.iter().map(|path| (path.strip_prefix(&root).expect("under src").to_owned(), text(path))).collect()
 }
 
 /// The part of a file before its inline unit tests. A declaration such as `mod tests;` does not end it.
-fn without_tests(text: &str) -> &str {
-    const MODULE: &str = "\n#[cfg(test)]\nmod ";
-    let is_inline = |at: &usize| text[at + MODULE.len()..].lines().next().is_some_and(|line| line.ends_with('{'));
-    text.match_indices(MODULE).map(|(at, _)| at).find(is_inline).map_or(text, |end| &text[..end])
+fn without_inline_test_module(text: &str) -> &str {
+    const TEST_MODULE_PREFIX: &str = "\n#[cfg(test)]\nmod ";
+    let is_inline =
+        |at: &usize| text[at + TEST_MODULE_PREFIX.len()..].lines().next().is_some_and(|line| line.ends_with('{'));
+    text.match_indices(TEST_MODULE_PREFIX).map(|(at, _)| at).find(is_inline).map_or(text, |end| &text[..end])
 }
 
 /// Whether the file is, or is inside, a module that its parent declares only for tests.
@@ -63,7 +64,7 @@ fn is_test_file(path: &Path, all: &[(PathBuf, String)]) -> bool {
 }
 
 fn layer_of(package: &str) -> Option<usize> {
-    LAYERS.iter().position(|floor| floor.contains(&package))
+    MODULE_LAYERS.iter().position(|floor| floor.contains(&package))
 }
 
 /// The first segment of each path that follows `prefix` in the code, including the paths in a `{...}` group.
@@ -94,7 +95,7 @@ fn the_scanner_sees_grouped_imports_and_code_after_a_test_declaration() {
     let code = "use crate::{\n    base::{Id, Span},\n    sim,\n};\n// crate::cli\nfn f() { crate::prove::g(a, b) }";
     assert!(path_segments_after("crate::", code).iter().eq(["base", "prove", "sim"]));
     let product = "mod a;\n#[cfg(test)]\nmod tests;\nfn f() {}";
-    assert_eq!(without_tests(&format!("{product}\n#[cfg(test)]\nmod more {{\n}}")), product);
+    assert_eq!(without_inline_test_module(&format!("{product}\n#[cfg(test)]\nmod more {{\n}}")), product);
     let all = [(PathBuf::from("a/mod.rs"), product.to_owned())];
     let paths = ["a/tests.rs", "a/tests/mod.rs", "a/tests/b.rs", "a/a.rs", "b/tests.rs"];
     assert_eq!(paths.map(|path| is_test_file(Path::new(path), &all)), [true, true, true, false, false]);
@@ -107,7 +108,7 @@ fn top_level_module(path: &Path) -> String {
 
 #[test]
 fn every_top_level_module_belongs_to_a_layer() {
-    for (path, _) in sources() {
+    for (path, _) in read_source_files() {
         let package = top_level_module(&path);
         assert!(package == "lib" || layer_of(&package).is_some(), "{} stands on no floor", path.display());
     }
@@ -116,11 +117,12 @@ fn every_top_level_module_belongs_to_a_layer() {
 #[test]
 fn modules_import_only_lower_layers() {
     let mut wrong = Vec::new();
-    for (path, text) in sources() {
+    for (path, text) in read_source_files() {
         let package = top_level_module(&path);
         let Some(floor) = layer_of(&package) else { continue };
         for named in path_segments_after("crate::", &text).union(&path_segments_after("rollproof::", &text)) {
-            // Any other name but the macro `ids!` is a re-export at the crate root, which belongs to `api`.
+            // The `ids!` macro belongs to `base`. Any other name that is not a module is a crate-root re-export, which
+            // counts as `api`.
             let named = if named == "ids" { "base" } else { named };
             let below = layer_of(named).or(layer_of("api")).expect("api has a layer");
             if named != package && below >= floor && (package != "api" || layer_of(named).is_some()) {
@@ -134,7 +136,7 @@ fn modules_import_only_lower_layers() {
 #[test]
 fn no_component_imports_another() {
     let mut wrong = Vec::new();
-    for (path, text) in sources() {
+    for (path, text) in read_source_files() {
         let Ok(inside) = path.strip_prefix("world/components") else { continue };
         let own = top_level_module(inside);
         for named in path_segments_after("components::", &text) {
@@ -157,10 +159,10 @@ fn begins_function(code: &str) -> bool {
 #[test]
 fn faults_and_strategies_do_not_import_their_catalogue() {
     let mut wrong = Vec::new();
-    let all = sources();
+    let all = read_source_files();
     for (path, text) in all.iter().filter(|(path, _)| !is_test_file(path, &all)) {
         let is_record = ["fault", "strategy"].contains(&top_level_module(path).as_str()) && !path.ends_with("mod.rs");
-        let imports = |catalogue: &str| without_tests(text).contains(catalogue);
+        let imports = |catalogue: &str| without_inline_test_module(text).contains(catalogue);
         if is_record && (imports("super::catalog::") || imports("strategy::catalog::")) {
             wrong.push(path.display().to_string());
         }
@@ -171,7 +173,7 @@ fn faults_and_strategies_do_not_import_their_catalogue() {
 #[test]
 fn functions_stay_within_the_line_limit() {
     let mut wrong = Vec::new();
-    for (path, text) in sources() {
+    for (path, text) in read_source_files() {
         let mut open: Option<(usize, usize, String)> = None;
         for (number, line) in text.lines().enumerate() {
             let indent = line.len() - line.trim_start().len();
@@ -193,10 +195,10 @@ fn functions_stay_within_the_line_limit() {
 
 #[test]
 fn files_stay_within_the_line_limit() {
-    let all = sources();
+    let all = read_source_files();
     let mut wrong = Vec::new();
     for (path, text) in &all {
-        let lines = without_tests(text).lines().count();
+        let lines = without_inline_test_module(text).lines().count();
         if lines > FILE_LINES_MAX && !is_test_file(path, &all) {
             wrong.push(format!("{}: {lines} lines without tests", path.display()));
         }

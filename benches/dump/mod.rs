@@ -8,10 +8,10 @@ use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 /// Replica counts for generated workloads. Each entry is equally likely, so a repeated count is picked more often.
-const REPLICAS: [u32; 8] = [1, 2, 2, 3, 3, 4, 6, 10];
-const NAMESPACES: u32 = 12;
-const HOSTNAME: &str = "kubernetes.io/hostname";
-const ZONE: &str = "topology.kubernetes.io/zone";
+const REPLICA_COUNT_CHOICES: [u32; 8] = [1, 2, 2, 3, 3, 4, 6, 10];
+const NAMESPACE_COUNT: u32 = 12;
+const HOSTNAME_LABEL: &str = "kubernetes.io/hostname";
+const ZONE_LABEL: &str = "topology.kubernetes.io/zone";
 
 /// Generates a JSON list of Nodes, Deployments, Services and PodDisruptionBudgets.
 pub fn manifests(nodes: u32, workloads: u32) -> String {
@@ -27,16 +27,22 @@ pub fn live_dump(nodes: u32, workloads: u32) -> String {
 struct ClusterDumpGenerator {
     nodes: u32,
     workloads: u32,
-    is_live: bool,
+    has_running_pods: bool,
     random: ChaCha8Rng,
     /// Number of pods generated so far. Pods are bound to nodes round-robin, which satisfies their scheduling
     /// constraints.
-    pods: u32,
+    generated_pod_count: u32,
 }
 
 impl ClusterDumpGenerator {
     fn new(nodes: u32, workloads: u32, is_live: bool) -> ClusterDumpGenerator {
-        ClusterDumpGenerator { nodes, workloads, is_live, random: ChaCha8Rng::seed_from_u64(1), pods: 0 }
+        ClusterDumpGenerator {
+            nodes,
+            workloads,
+            has_running_pods: is_live,
+            random: ChaCha8Rng::seed_from_u64(1),
+            generated_pod_count: 0,
+        }
     }
 
     fn into_json_list(mut self) -> String {
@@ -53,7 +59,10 @@ impl ClusterDumpGenerator {
 
     fn workload_objects(&mut self, index: u32) -> Vec<Value> {
         let (name, namespace) = workload_name_and_namespace(index);
-        let (labels, replicas) = (json!({ "app": name }), REPLICAS[self.random_below(REPLICAS.len() as u32) as usize]);
+        let (labels, replicas) = (
+            json!({ "app": name }),
+            REPLICA_COUNT_CHOICES[self.random_below(REPLICA_COUNT_CHOICES.len() as u32) as usize],
+        );
         let selector = json!({ "matchLabels": labels });
         let spec = self.pod_spec(index, &selector);
         let object = |api: &str, kind: &str, spec: Value| json!({ "apiVersion": api, "kind": kind, "metadata": { "name": name, "namespace": namespace }, "spec": spec });
@@ -74,14 +83,14 @@ impl ClusterDumpGenerator {
                 json!({ "maxUnavailable": 1, "selector": selector }),
             ));
         }
-        for ordinal in 0..if self.is_live { replicas } else { 0 } {
+        for ordinal in 0..if self.has_running_pods { replicas } else { 0 } {
             let mut pod = object("v1", "Pod", spec.clone());
             pod["metadata"]["name"] = format!("{name}-5d8f-{ordinal}").into();
             pod["metadata"]["labels"] = labels.clone();
             pod["metadata"]["ownerReferences"] = json!([{ "apiVersion": "apps/v1", "kind": "ReplicaSet", "name": format!("{name}-5d8f"), "controller": true }]);
-            pod["spec"]["nodeName"] = format!("n{}", self.pods % self.nodes).into();
+            pod["spec"]["nodeName"] = format!("n{}", self.generated_pod_count % self.nodes).into();
             pod["status"] = json!({ "phase": "Running", "conditions": [{ "type": "Ready", "status": "True" }] });
-            self.pods += 1;
+            self.generated_pod_count += 1;
             objects.push(pod);
         }
         objects
@@ -103,30 +112,29 @@ impl ClusterDumpGenerator {
             container["lifecycle"] = json!({ "preStop": { "sleep": { "seconds": 15 } } });
         }
         let mut spec = json!({ "containers": [container] });
-        if self.is_live && index % 3 == 1 {
-            let terms = json!([{ "labelSelector": selector, "topologyKey": HOSTNAME }]);
+        if self.has_running_pods && index % 3 == 1 {
+            let terms = json!([{ "labelSelector": selector, "topologyKey": HOSTNAME_LABEL }]);
             spec["affinity"] =
                 json!({ "podAntiAffinity": { "requiredDuringSchedulingIgnoredDuringExecution": terms } });
-        } else if self.is_live && index % 3 == 2 {
+        } else if self.has_running_pods && index % 3 == 2 {
             spec["topologySpreadConstraints"] = json!([
-                { "labelSelector": selector, "topologyKey": ZONE, "maxSkew": 2, "whenUnsatisfiable": "DoNotSchedule" }
+                { "labelSelector": selector, "topologyKey": ZONE_LABEL, "maxSkew": 2, "whenUnsatisfiable": "DoNotSchedule" }
             ]);
         }
         spec
     }
 }
 
-/// A workload's name and namespace.
 fn workload_name_and_namespace(index: u32) -> (String, String) {
-    (format!("svc{index}"), format!("team{}", index % NAMESPACES))
+    (format!("svc{index}"), format!("team{}", index % NAMESPACE_COUNT))
 }
 
 fn node_object(index: u32) -> Value {
     let labels = json!({
         "eks.amazonaws.com/nodegroup": format!("g{}", index / 3 % 3),
         "node.kubernetes.io/instance-type": "m6i.2xlarge",
-        HOSTNAME: format!("n{index}"),
-        ZONE: format!("z{}", index % 3),
+        HOSTNAME_LABEL: format!("n{index}"),
+        ZONE_LABEL: format!("z{}", index % 3),
     });
     let status = json!({
         "allocatable": { "cpu": "7910m", "memory": "30Gi", "pods": "58" },

@@ -3,10 +3,9 @@
 use std::hint::black_box;
 use std::time::{Duration, Instant};
 
-/// The number of timed batches of calls.
-const BATCHES: usize = 9;
+const TIMED_BATCH_COUNT: usize = 9;
 /// Minimum duration of a timed batch of calls, which makes the cost of reading the clock negligible.
-const BATCH_MIN: Duration = Duration::from_millis(100);
+const MIN_BATCH_DURATION: Duration = Duration::from_millis(100);
 
 /// Prints the median, lowest and highest time per call, in nanoseconds.
 #[expect(clippy::disallowed_methods, clippy::print_stdout, reason = "a benchmark reads the clock and prints")]
@@ -20,9 +19,14 @@ pub fn time<T>(name: &str, mut call: impl FnMut() -> T) {
         (0..calls).for_each(|_| drop(black_box(call())));
         start.elapsed()
     };
-    // Finding the batch size also warms the caches.
-    let calls = (0..31).map(|power| 1 << power).find(|calls| batch(*calls) >= BATCH_MIN).unwrap_or(u32::MAX);
-    let mut nanos = [(); BATCHES].map(|()| batch(calls).as_secs_f64() * 1e9 / f64::from(calls));
+    // Double the calls per batch until a batch lasts `MIN_BATCH_DURATION`. These trial batches also warm the CPU caches.
+    let calls = (0..31).map(|power| 1 << power).find(|calls| batch(*calls) >= MIN_BATCH_DURATION).unwrap_or(u32::MAX);
+    let mut nanos = [(); TIMED_BATCH_COUNT].map(|()| batch(calls).as_secs_f64() * 1e9 / f64::from(calls));
     nanos.sort_by(f64::total_cmp);
-    println!("{name:<44} {:>14.1} ns  ({:.1} to {:.1})", nanos[BATCHES / 2], nanos[0], nanos[BATCHES - 1]);
+    println!(
+        "{name:<44} {:>14.1} ns  ({:.1} to {:.1})",
+        nanos[TIMED_BATCH_COUNT / 2],
+        nanos[0],
+        nanos[TIMED_BATCH_COUNT - 1]
+    );
 }

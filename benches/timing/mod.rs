@@ -14,19 +14,19 @@ use clap::Parser;
 pub type Row = (&'static str, &'static str, fn() -> String);
 
 #[derive(Parser)]
-struct Options {
-    /// Parts of the names of the rows to run. The default is all rows.
+struct BenchmarkOptions {
+    /// Run only the benchmarks whose names contain one of these substrings. The default is all benchmarks.
     rows: Vec<String>,
-    /// Another build of the program, to run alternately with this one.
+    /// Another `rollproof` executable to compare with. Runs alternate between the two executables.
     #[arg(long)]
     against: Option<PathBuf>,
-    /// The number of runs of which the median is reported.
+    /// The number of runs per benchmark. The median time is reported.
     #[arg(long, default_value_t = 1)]
     runs: usize,
     /// Seconds after which a run is abandoned.
     #[arg(long, default_value_t = 900)]
     limit: u64,
-    /// Passed by cargo.
+    /// Accepts the `--bench` flag that `cargo bench` passes.
     #[arg(long, hide = true)]
     bench: bool,
 }
@@ -34,7 +34,7 @@ struct Options {
 /// Times the selected benchmarks. Each one's input is written to a file called `file_name`.
 #[expect(clippy::print_stdout, reason = "a benchmark prints its results")]
 pub fn run(rows: &[Row], file_name: &str) -> io::Result<()> {
-    let options = Options::parse();
+    let options = BenchmarkOptions::parse();
     let programs: Vec<PathBuf> = [env!("CARGO_BIN_EXE_rollproof").into()].into_iter().chain(options.against).collect();
     let selected =
         |row: &&Row| options.rows.is_empty() || options.rows.iter().any(|part| row.0.contains(part.as_str()));

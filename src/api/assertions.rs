@@ -1,4 +1,4 @@
-//! Turns a verdict into the result of a test.
+//! Converts a simulation verdict into a `Result`, so that a Rust test can fail on it with `?`.
 
 use std::fmt;
 
@@ -13,7 +13,7 @@ pub struct VerdictError {
 }
 
 impl VerdictError {
-    /// Returns `Refuted` or `Undecided`.
+    /// Returns the verdict that caused this error: `Refuted` or `Undecided`.
     pub const fn verdict(&self) -> Verdict {
         self.verdict
     }

@@ -16,7 +16,7 @@ pub struct ScenarioBuilder {
     root: Table,
     strategy: Option<String>,
     overrides: Vec<String>,
-    own: Own,
+    custom_definitions: Own,
 }
 
 impl Scenario {
@@ -26,7 +26,7 @@ impl Scenario {
         set_key(&mut root, "schema", ValueKind::Integer(i64::from(SCHEMA)));
         set_key(&mut root, "name", string_value(name));
         set_key(&mut root, "cluster", ValueKind::Table(empty_table()));
-        ScenarioBuilder { root, strategy: None, overrides: Vec::new(), own: Own::new() }
+        ScenarioBuilder { root, strategy: None, overrides: Vec::new(), custom_definitions: Own::new() }
     }
 
     /// Returns a builder that starts from this scenario, to change it or to generate variations of it.
@@ -38,7 +38,7 @@ impl Scenario {
         if root.get("name").is_none() {
             set_key(&mut root, "name", string_value(&self.name));
         }
-        ScenarioBuilder { root, strategy: None, overrides: Vec::new(), own: self.own.clone() }
+        ScenarioBuilder { root, strategy: None, overrides: Vec::new(), custom_definitions: self.own.clone() }
     }
 
     /// Parses a scenario from TOML text.
@@ -90,17 +90,17 @@ impl ScenarioBuilder {
     }
     /// Registers a custom upgrade strategy and selects it. See [`Actor`](crate::strategy::Actor) for an example.
     pub fn own_strategy(mut self, entry: &'static StrategyEntry) -> ScenarioBuilder {
-        self.own = self.own.strategy(entry);
+        self.custom_definitions = self.custom_definitions.strategy(entry);
         self.strategy(entry.entry.name)
     }
     /// Registers a custom fault kind, so that the scenario's faults can use it. See [`FaultEntry`] for an example.
     pub fn own_fault(mut self, kind: &'static FaultEntry) -> ScenarioBuilder {
-        self.own = self.own.fault(kind);
+        self.custom_definitions = self.custom_definitions.fault(kind);
         self
     }
     /// Adds a custom invariant that every run is checked against. See [`Invariant`] for an example.
     pub fn law(mut self, law: Invariant) -> ScenarioBuilder {
-        self.own = self.own.law(law);
+        self.custom_definitions = self.custom_definitions.law(law);
         self
     }
     /// Adds a fault to inject.
@@ -125,14 +125,14 @@ impl ScenarioBuilder {
     /// assert!(wrong.expect_err("no such strategy").to_string().contains("kopps"));
     /// ```
     pub fn build(mut self) -> Result<Scenario, ScenarioError> {
-        // Replacing a strategy works like `--strategy`: it keeps the settings that the new strategy has too.
+        // An existing strategy is replaced as with `--strategy`, which keeps the settings that both strategies have.
         if self.root.get("strategy").is_none()
             && let Some(name) = self.strategy.take()
         {
             set_key(table_at(&mut self.root, "strategy"), "name", string_value(&name));
         }
         let changes = (&self.overrides[..], self.strategy.as_deref());
-        let built = scenario::parse_with("built.toml", &document(&self.root), changes, &self.own)?;
+        let built = scenario::parse_with("built.toml", &document(&self.root), changes, &self.custom_definitions)?;
         // The generated TOML exists in no file, so findings must not point at its lines.
         Ok(built.with_locations([]))
     }

@@ -75,7 +75,14 @@ pub fn clusters() -> BoxedStrategy<ScenarioBuilder> {
 pub fn apps(name: &str) -> BoxedStrategy<App> {
     let app = App::new(name);
     let replicas = prop_oneof![6 => 2..=3_u32, 1 => Just(1)];
-    (replicas, readiness_probe_presence(), prestop_and_grace(), sigterm_behaviors(), pdb_choices(), client_traffic())
+    (
+        replicas,
+        readiness_probe_presence(),
+        prestop_and_grace_period_strategy(),
+        sigterm_behaviors(),
+        pdb_choices(),
+        client_traffic(),
+    )
         .prop_map(move |(replicas, ready, ending, on_sigterm, budget, (users, latency))| {
             let app = app.clone().replicas(replicas).on_sigterm(on_sigterm).traffic(users);
             let app = if ready { app.readiness("2s", 2) } else { app };
@@ -83,23 +90,22 @@ pub fn apps(name: &str) -> BoxedStrategy<App> {
             let app = ending.0.map_or(app.clone(), |hook| app.pre_stop(hook));
             let app = ending.1.map_or(app.clone(), |grace| app.grace(grace));
             match budget {
-                PdbChoice::OneAway => app.max_unavailable(1),
-                PdbChoice::OneAwayOnHosts => app.max_unavailable(1).spread("hosts"),
-                PdbChoice::None => app,
-                PdbChoice::NoneOnOneNode => app.spread("together"),
-                PdbChoice::AllOfThem => app.min_available(replicas),
+                PdbChoice::MaxUnavailableOne => app.max_unavailable(1),
+                PdbChoice::MaxUnavailableOneHostSpread => app.max_unavailable(1).spread("hosts"),
+                PdbChoice::NoPdb => app,
+                PdbChoice::NoPdbColocated => app.spread("together"),
+                PdbChoice::MinAvailableAll => app.min_available(replicas),
             }
         })
         .boxed()
 }
 
-/// Generates whether a workload has a readiness probe.
 fn readiness_probe_presence() -> BoxedStrategy<bool> {
     prop_oneof![6 => Just(true), 1 => Just(false)].boxed()
 }
 
 /// Generates a preStop hook duration and a termination grace period. `None` keeps the default.
-fn prestop_and_grace() -> BoxedStrategy<(Option<&'static str>, Option<&'static str>)> {
+fn prestop_and_grace_period_strategy() -> BoxedStrategy<(Option<&'static str>, Option<&'static str>)> {
     prop_oneof![
         5 => Just((Some("10s"), None)),
         1 => Just((Some("10s"), Some("60s"))),
@@ -115,20 +121,20 @@ fn sigterm_behaviors() -> BoxedStrategy<&'static str> {
 
 #[derive(Clone, Copy, Debug)]
 enum PdbChoice {
-    OneAway,
-    OneAwayOnHosts,
-    None,
-    NoneOnOneNode,
-    AllOfThem,
+    MaxUnavailableOne,
+    MaxUnavailableOneHostSpread,
+    NoPdb,
+    NoPdbColocated,
+    MinAvailableAll,
 }
 
 fn pdb_choices() -> BoxedStrategy<PdbChoice> {
     prop_oneof![
-        4 => Just(PdbChoice::OneAway),
-        1 => Just(PdbChoice::OneAwayOnHosts),
-        1 => Just(PdbChoice::None),
-        1 => Just(PdbChoice::NoneOnOneNode),
-        1 => Just(PdbChoice::AllOfThem),
+        4 => Just(PdbChoice::MaxUnavailableOne),
+        1 => Just(PdbChoice::MaxUnavailableOneHostSpread),
+        1 => Just(PdbChoice::NoPdb),
+        1 => Just(PdbChoice::NoPdbColocated),
+        1 => Just(PdbChoice::MinAvailableAll),
     ]
     .boxed()
 }
@@ -164,11 +170,11 @@ pub fn faults() -> BoxedStrategy<Fault> {
         1 => Just(("node-link-cut", "host-of:web-0")),
         1 => Just(("node-power-off", "master-3")),
     ];
-    const PHASES: [&str; 4] =
+    const FAULT_TRIGGER_PHASES: [&str; 4] =
         ["master-1:transition", "master-2:transition", "workers-1:draining", "workers-1:transition"];
     let moments = prop_oneof![
         2 => (1..=15_u32).prop_map(|minutes| format!("{minutes}m")),
-        1 => proptest::sample::select(&PHASES[..]).prop_map(str::to_owned),
+        1 => proptest::sample::select(&FAULT_TRIGGER_PHASES[..]).prop_map(str::to_owned),
     ];
     (kinds, moments).prop_map(|((kind, target), at)| Fault::new(kind).target(target).at(&at)).boxed()
 }
@@ -185,8 +191,12 @@ pub fn variations(scenario: &Scenario) -> BoxedStrategy<ScenarioBuilder> {
     let slower = apps().flat_map(|app| ["30s", "60s"].map(|time| format!("app.{}.start_up='{time}'", app.name)));
     let pods = apps().filter(|app| app.replicas > 0).map(|app| format!("{}-0", app.name));
     let base = scenario.to_builder();
-    let changes =
-        (one_or_none(larger.collect()), one_or_none(slower.collect()), one_or_none(pods.collect()), 1..=15_u32);
+    let changes = (
+        optional_choice_strategy(larger.collect()),
+        optional_choice_strategy(slower.collect()),
+        optional_choice_strategy(pods.collect()),
+        1..=15_u32,
+    );
     changes
         .prop_map(move |(larger, slower, pod, minutes)| {
             let builder = larger.iter().chain(&slower).fold(base.clone(), |builder, change| builder.set(change));
@@ -197,7 +207,7 @@ pub fn variations(scenario: &Scenario) -> BoxedStrategy<ScenarioBuilder> {
 }
 
 /// Generates one of the choices half of the time, and shrinks towards none.
-fn one_or_none(choices: Vec<String>) -> BoxedStrategy<Option<String>> {
+fn optional_choice_strategy(choices: Vec<String>) -> BoxedStrategy<Option<String>> {
     match choices.is_empty() {
         true => Just(None).boxed(),
         false => proptest::option::of(proptest::sample::select(choices)).boxed(),

@@ -28,9 +28,9 @@ use super::minimize::minimize_case;
 #[derive(Clone, Debug)]
 pub struct Search {
     name: String,
-    cases: u32,
+    case_count: u32,
     folder: PathBuf,
-    fewest: bool,
+    removes_unneeded_keys: bool,
 }
 
 /// The reason that a property test did not pass.
@@ -39,7 +39,7 @@ pub enum Unsound {
     /// A generated case violates the property.
     #[error(transparent)]
     Fails(Box<Found>),
-    /// Too many cases were rejected to test the property. Holds proptest's reason.
+    /// Too many generated cases were rejected to test the property. Holds proptest's reason.
     #[error("could not generate enough test cases: {0}")]
     Undrawn(String),
 }
@@ -95,11 +95,11 @@ impl fmt::Display for Found {
 impl Search {
     /// Creates a search of 256 cases. `name` names the property and is the file stem of any counterexample.
     pub fn new(name: &str) -> Search {
-        Search { name: name.to_owned(), cases: 256, folder: std::env::temp_dir(), fewest: false }
+        Search { name: name.to_owned(), case_count: 256, folder: std::env::temp_dir(), removes_unneeded_keys: false }
     }
     /// Sets the number of cases to test.
     pub fn cases(self, cases: u32) -> Search {
-        Search { cases, ..self }
+        Search { case_count: cases, ..self }
     }
     /// Sets the directory for counterexample files. The default is the system's temporary directory.
     pub fn folder(self, folder: impl AsRef<Path>) -> Search {
@@ -108,7 +108,7 @@ impl Search {
     /// Minimizes a counterexample further by removing every key that it does not need to stay valid and failing,
     /// including keys that the generator always sets. Imported scenarios keep all their keys.
     pub fn fewest_keys(self) -> Search {
-        Search { fewest: true, ..self }
+        Search { removes_unneeded_keys: true, ..self }
     }
 
     /// Tests the property on generated cases and, if all pass, returns how many were generated.
@@ -121,7 +121,7 @@ impl Search {
         cases: &impl Strategy<Value = Case>,
         property: impl Fn(&Case) -> Result<(), TestCaseError>,
     ) -> Result<u32, Unsound> {
-        let config = Config { cases: self.cases, failure_persistence: None, ..Config::default() };
+        let config = Config { cases: self.case_count, failure_persistence: None, ..Config::default() };
         let mut runner = TestRunner::new_with_rng(config, TestRng::deterministic_rng(RngAlgorithm::ChaCha));
         let (drawn, failed) = (Cell::new(0), Cell::new(false));
         let tried = runner.run(cases, |case| {
@@ -136,7 +136,7 @@ impl Search {
             Err(TestError::Fail(why, case)) => (why.message().to_owned(), case),
         };
         let fails = |case: &Case| matches!(property(case), Err(TestCaseError::Fail(_)));
-        let case = if self.fewest { minimize_case(case, fails) } else { case };
+        let case = if self.removes_unneeded_keys { minimize_case(case, fails) } else { case };
         let file = self.write_failing_scenario_file(&case);
         let found = Found { name: self.name.clone(), case, why, drawn: drawn.get(), file };
         Err(Unsound::Fails(Box::new(found)))

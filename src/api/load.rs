@@ -8,7 +8,7 @@ use crate::config::{Place, Problem};
 use crate::import::{self, Imported, Input, Message};
 use crate::{ImportOptions, Scenario, ScenarioError, scenario};
 
-/// The reason that manifests gave no scenario. It prints every problem with its location.
+/// The error from importing Kubernetes manifests as a scenario. Its message lists every problem with its location.
 #[derive(Clone, thiserror::Error)]
 #[non_exhaustive]
 pub enum ImportError {

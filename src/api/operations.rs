@@ -50,7 +50,8 @@ impl Scenario {
         self.run_with_observers(seed, Watch::default(), &|_, _, _| {}).map(|finished| finished.outcome)
     }
 
-    /// [`Scenario::run`] with an optional trace, cancellation, and a callback before each run that tests an assumption.
+    /// Like [`Scenario::run`], with optional tracing and cancellation. Calls `on_stage_progress` before each extra run
+    /// that tests a value assumed by the manifest import.
     pub(crate) fn run_with_observers(
         &self,
         seed: u64,
@@ -89,7 +90,7 @@ impl Scenario {
             return Err(Unanswered::Mistaken(unknown.join("\n")));
         }
         let mut advice = prove::advise::advise(self, options, work)?;
-        advice.places = self.locations.as_deref().cloned().unwrap_or_default();
+        advice.places = self.manifest_locations.as_deref().cloned().unwrap_or_default();
         Ok(advice)
     }
 

@@ -8,8 +8,8 @@ use crate::{BaselineFile, Proof, Verdict};
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct BaselineCheck {
-    /// `Refuted` if there is a regression, `Undecided` if one could be hidden, and otherwise `Holds`. If the baseline
-    /// has no entry for the scenario and strategy, this is the proof's own verdict.
+    /// `Refuted` if there is a regression, `Undecided` if a regression could be hidden, and `Holds` in all other cases.
+    /// If the baseline has no entry for the scenario and strategy, the verdict of the proof itself.
     pub verdict: Verdict,
     /// The ways in which the proof is worse than the baseline, one line each.
     pub regressions: Vec<String>,

@@ -13,11 +13,11 @@ use crate::sim::{InternalError, Watch};
 use crate::strategy::runbook::{Runbook, Step, statement_ranges};
 
 /// The first line of a session's runbook.
-pub(crate) const HEADER: &str = "# Saved from `rollproof shell`.\n";
-/// The runbook's name in the errors of a session.
-const FILE_NAME: &str = "shell";
-/// The most commands of one statement, such as a loop, that are given a timeout.
-const MAX_TIMEOUTS: usize = 16;
+pub(crate) const SAVED_RUNBOOK_HEADER: &str = "# Saved from `rollproof shell`.\n";
+/// The runbook name shown in the error messages of a `rollproof shell` session.
+const RUNBOOK_NAME_IN_ERRORS: &str = "shell";
+/// Maximum number of hanging commands in one shell statement, such as a loop, to which a timeout flag is added.
+const MAX_TIMEOUTS_PER_STATEMENT: usize = 16;
 
 /// Commands that are typed against a simulated cluster. They are never executed.
 ///
@@ -38,12 +38,12 @@ pub struct Session {
     cluster: Scenario,
     seed: u64,
     /// The runbook's text before its first command.
-    header: String,
+    runbook_header: String,
     /// The runbook text that this session has added, in the pieces that `undo` removes. Each ends with a newline.
-    entries: Vec<String>,
+    runbook_entries: Vec<String>,
 }
 
-/// What a session answers to its input.
+/// The result of entering commands in a simulated shell session.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct Reply {
@@ -51,7 +51,7 @@ pub struct Reply {
     pub commands: Vec<CommandResult>,
     /// Whether a command would have waited forever, and was given [`Session::TIMEOUT`].
     pub timed_out: bool,
-    /// The cluster after the last command.
+    /// The state of the simulated cluster after the last command.
     pub status: ClusterStatus,
 }
 
@@ -65,7 +65,7 @@ pub enum SessionError {
     /// The input ends inside a quote, a loop or a continued line.
     #[error("the command is incomplete")]
     Incomplete,
-    /// A command never returns, or a loaded runbook stops at it.
+    /// A command would wait forever, or a command in a loaded runbook fails and stops the runbook.
     #[error("{}: `{}` {}", .0.location, .0.command, if .0.exit_code.is_some() { "fails" } else { "never returns" })]
     Stuck(Box<CommandResult>),
     /// The simulation failed or was cancelled.
@@ -86,7 +86,7 @@ impl Session {
 
     /// Starts a session on the cluster of a scenario. The scenario's own upgrade strategy does not run.
     pub fn new(cluster: Scenario, seed: u64) -> Session {
-        Session { cluster, seed, header: HEADER.to_owned(), entries: Vec::new() }
+        Session { cluster, seed, runbook_header: SAVED_RUNBOOK_HEADER.to_owned(), runbook_entries: Vec::new() }
     }
 
     /// Replaces the session's commands with those of a runbook called `file`.
@@ -98,7 +98,8 @@ impl Session {
             return Err(SessionError::Stuck(Box::new(command.clone())));
         }
         let text = if text.is_empty() || text.ends_with('\n') { text.to_owned() } else { format!("{text}\n") };
-        // An entry starts with a line on which a statement starts and none continues.
+        // Split the runbook into undo entries, each starting on a line where a statement begins and no earlier
+        // statement continues.
         let (mut starts, mut end) = (Vec::new(), 0);
         for statement in statement_ranges(&text).unwrap_or_default() {
             let line = text[..statement.start].rfind('\n').map_or(0, |newline| newline + 1);
@@ -106,8 +107,8 @@ impl Session {
             end = statement.end;
         }
         starts.push(text.len());
-        self.header = text[..starts[0]].to_owned();
-        self.entries = starts.windows(2).map(|pair| text[pair[0]..pair[1]].to_owned()).collect();
+        self.runbook_header = text[..starts[0]].to_owned();
+        self.runbook_entries = starts.windows(2).map(|pair| text[pair[0]..pair[1]].to_owned()).collect();
         Ok(())
     }
 
@@ -126,46 +127,46 @@ impl Session {
         let statements = statement_ranges(&input).ok_or(SessionError::Incomplete)?;
         let mut text = self.runbook();
         let (start, first_line) = (text.len(), text.lines().count() + 1);
-        // No statement runs unless all are valid.
-        self.cluster.with_runbook(FILE_NAME, &format!("{text}{input}"))?;
+        // Validate the whole input first, so that no statement is simulated if any is invalid.
+        self.cluster.with_runbook(RUNBOOK_NAME_IN_ERRORS, &format!("{text}{input}"))?;
         let (mut last_trial, mut timed_out) = (None, false);
         for statement in statements {
             let mut longer = format!("{text}{}", &input[statement]);
-            let mut trial = self.simulate_runbook(FILE_NAME, &longer, stop)?;
-            for _ in 0..MAX_TIMEOUTS {
+            let mut trial = self.simulate_runbook(RUNBOOK_NAME_IN_ERRORS, &longer, stop)?;
+            for _ in 0..MAX_TIMEOUTS_PER_STATEMENT {
                 let Some((at, flag)) = trial.timeout_flag_offset_and_name() else { break };
                 longer.insert_str(at, &format!(" {flag}={}", Session::TIMEOUT));
-                (trial, timed_out) = (self.simulate_runbook(FILE_NAME, &longer, stop)?, true);
+                (trial, timed_out) = (self.simulate_runbook(RUNBOOK_NAME_IN_ERRORS, &longer, stop)?, true);
             }
             let failed = trial.failed_or_hung_command().cloned();
             if failed.as_ref().is_some_and(|failed| failed.exit_code.is_some() && failed.name != "ssh") {
                 longer.push_str(" || true");
-                trial = self.simulate_runbook(FILE_NAME, &longer, stop)?;
+                trial = self.simulate_runbook(RUNBOOK_NAME_IN_ERRORS, &longer, stop)?;
             }
             let stuck = trial.failed_or_hung_command().cloned();
             last_trial = Some(trial);
             match stuck {
                 None => text = longer + "\n",
-                // A login that fails opens no session, so the runbook must not keep it.
+                // A failed `ssh` login opens no remote session, so the command is not added to the runbook.
                 Some(login) if login.exit_code.is_some() => break,
                 Some(command) => return Err(SessionError::Stuck(Box::new(command))),
             }
         }
         let SimulatedRunbook { upgrade, status, .. } =
-            last_trial.map_or_else(|| self.simulate_runbook(FILE_NAME, &text, stop), Ok)?;
-        self.entries.extend((text.len() > start).then(|| text[start..].to_owned()));
+            last_trial.map_or_else(|| self.simulate_runbook(RUNBOOK_NAME_IN_ERRORS, &text, stop), Ok)?;
+        self.runbook_entries.extend((text.len() > start).then(|| text[start..].to_owned()));
         let commands = upgrade.commands.into_iter().filter(|command| command.line >= first_line).collect();
         Ok(Reply { commands, timed_out, status })
     }
 
     /// Removes the last input, and returns its text.
     pub fn undo(&mut self) -> Option<String> {
-        self.entries.pop()
+        self.runbook_entries.pop()
     }
 
     /// The commands so far, as a runbook.
     pub fn runbook(&self) -> String {
-        self.header.clone() + &self.entries.concat()
+        self.runbook_header.clone() + &self.runbook_entries.concat()
     }
 
     /// The scenario whose strategy is the session's runbook. `file` is the runbook's name in reports.
@@ -178,7 +179,7 @@ impl Session {
 
     /// The node of the `ssh` session that is open, if there is one.
     pub fn host(&self) -> Option<String> {
-        Runbook::parse(&self.runbook()).session
+        Runbook::parse(&self.runbook()).open_ssh_host
     }
 
     fn simulate_runbook(
@@ -202,14 +203,16 @@ impl SimulatedRunbook {
     /// The command that kept the runbook from reaching its end, because it failed or never returned.
     fn failed_or_hung_command(&self) -> Option<&CommandResult> {
         let last = self.upgrade.commands.last()?;
-        let is_tolerated =
-            last.exit_code.is_some() && !last.is_unsimulated && self.runbook_step_of(last)?.on_failure.is_some();
+        let is_tolerated = last.exit_code.is_some()
+            && !last.is_unsimulated
+            && self.runbook_step_of(last)?.next_step_on_failure.is_some();
         (last.exit_code != Some(0) && !is_tolerated).then_some(last)
     }
 
-    /// If the last command never returned, its timeout flag and the byte offset in the runbook at which to add it.
+    /// If the last command would wait forever, returns the byte offset in the runbook at which to insert its timeout
+    /// flag, and the flag's name.
     fn timeout_flag_offset_and_name(&self) -> Option<(usize, &'static str)> {
         let step = self.runbook_step_of(self.upgrade.commands.last().filter(|last| last.exit_code.is_none())?)?;
-        Some((step.end, step.action.timeout_flag()?))
+        Some((step.end_offset, step.action.timeout_flag()?))
     }
 }

@@ -15,7 +15,6 @@ pub(super) fn set_key(table: &mut Table, name: &str, kind: ValueKind) {
     }
 }
 
-/// Creates a TOML string value.
 pub(super) fn string_value(text: &str) -> ValueKind {
     ValueKind::String(text.to_owned())
 }

@@ -117,7 +117,8 @@ impl CertificateFile {
             (Some(batch), _) => {
                 Some(format!("running batch {batch} again gives a different result than the certificate records"))
             }
-            // The repeated batches agree, so the run that cannot be reproduced comes from a skipped batch.
+            // All repeated batches match the certificate, so the run that cannot be reproduced is in a batch that was
+            // skipped.
             (None, Err(Failed::Broken { why, .. })) if batch_stride > 1 => {
                 Some(format!("a run recorded in the certificate cannot be reproduced: {why}"))
             }

@@ -13,8 +13,8 @@ pub(crate) const IDS_PER_WORD: usize = u64::BITS as usize;
 pub(crate) struct IdSet<I> {
     /// The bits of IDs 0 to 63. Stored inline so that cloning a small cluster's set, which a proof does for every
     /// injected fault, needs no allocation.
-    first: u64,
-    others: Vec<u64>,
+    first_word: u64,
+    remaining_words: Vec<u64>,
     id: PhantomData<fn(I)>,
 }
 
@@ -43,22 +43,22 @@ impl<I: Id> IdSet<I> {
     #[inline]
     pub(crate) fn set_membership(&mut self, id: I, is_member: bool) {
         let (word, bit) = word_index_and_bit_mask(id);
-        if self.others.len() < word {
-            self.others.resize(word, 0);
+        if self.remaining_words.len() < word {
+            self.remaining_words.resize(word, 0);
         }
-        let bits = self.others.get_mut(word.wrapping_sub(1)).unwrap_or(&mut self.first);
+        let bits = self.remaining_words.get_mut(word.wrapping_sub(1)).unwrap_or(&mut self.first_word);
         *bits = if is_member { *bits | bit } else { *bits & !bit };
     }
 
     /// Returns the 64-bit word at index `word_index`, or 0 if the index is past the end of the set.
     #[inline]
     pub(crate) fn bit_word_at(&self, word_index: usize) -> u64 {
-        word_index.checked_sub(1).map_or(self.first, |other| self.others.get(other).copied().unwrap_or(0))
+        word_index.checked_sub(1).map_or(self.first_word, |other| self.remaining_words.get(other).copied().unwrap_or(0))
     }
 
     /// Returns the number of stored words. All words at higher indices are 0.
     pub(crate) fn bit_word_count(&self) -> usize {
-        1 + self.others.len()
+        1 + self.remaining_words.len()
     }
 
     pub(crate) fn count(&self) -> u32 {
@@ -67,10 +67,10 @@ impl<I: Id> IdSet<I> {
 
     /// Iterates over the IDs in the set in ascending order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = I> {
-        let (mut word, mut bits) = (0, self.first);
+        let (mut word, mut bits) = (0, self.first_word);
         std::iter::from_fn(move || {
             while bits == 0 {
-                bits = *self.others.get(word)?;
+                bits = *self.remaining_words.get(word)?;
                 word += 1;
             }
             let next = ids_in_bit_word(word, bits).next();
@@ -82,7 +82,7 @@ impl<I: Id> IdSet<I> {
 
 impl<I> Default for IdSet<I> {
     fn default() -> Self {
-        IdSet { first: 0, others: Vec::new(), id: PhantomData }
+        IdSet { first_word: 0, remaining_words: Vec::new(), id: PhantomData }
     }
 }
 

@@ -6,17 +6,18 @@
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
-/// Stable sorts with the same results as `sort_by` and `sort_by_key`. They allocate and compare through a pointer.
-pub(crate) trait ColdSort<T> {
-    fn cold_sort_by(&mut self, compare: impl FnMut(&T, &T) -> Ordering);
+/// Stable sorts with the same results as `sort_by` and `sort_by_key`, but less machine code. They allocate and call the
+/// comparator through a pointer.
+pub(crate) trait DynSort<T> {
+    fn dyn_sort_by(&mut self, compare: impl FnMut(&T, &T) -> Ordering);
 
-    fn cold_sort_by_key<K: Ord>(&mut self, mut key: impl FnMut(&T) -> K) {
-        self.cold_sort_by(|a, b| key(a).cmp(&key(b)));
+    fn dyn_sort_by_key<K: Ord>(&mut self, mut key: impl FnMut(&T) -> K) {
+        self.dyn_sort_by(|a, b| key(a).cmp(&key(b)));
     }
 }
 
-impl<T> ColdSort<T> for [T] {
-    fn cold_sort_by(&mut self, mut compare: impl FnMut(&T, &T) -> Ordering) {
+impl<T> DynSort<T> for [T] {
+    fn dyn_sort_by(&mut self, mut compare: impl FnMut(&T, &T) -> Ordering) {
         for (a, b) in swaps_to_sort(self.len(), &mut |a, b| compare(&self[a], &self[b])) {
             self.swap(a, b);
         }
@@ -45,7 +46,7 @@ fn swaps_to_sort(len: usize, compare: &mut dyn FnMut(usize, usize) -> Ordering) 
 }
 
 /// Collects pairs into a `BTreeMap` without compiling a sort. As with `collect`, the last value of a key wins.
-pub(crate) trait CollectMap<K: Ord, V>: Iterator<Item = (K, V)> + Sized {
+pub(crate) trait CollectBTreeMap<K: Ord, V>: Iterator<Item = (K, V)> + Sized {
     fn collect_map(self) -> BTreeMap<K, V> {
         let mut map = BTreeMap::new();
         map.extend(self);
@@ -53,7 +54,7 @@ pub(crate) trait CollectMap<K: Ord, V>: Iterator<Item = (K, V)> + Sized {
     }
 }
 
-impl<K: Ord, V, I: Iterator<Item = (K, V)>> CollectMap<K, V> for I {}
+impl<K: Ord, V, I: Iterator<Item = (K, V)>> CollectBTreeMap<K, V> for I {}
 
 #[cfg(test)]
 mod tests {
@@ -61,10 +62,10 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn cold_sorts_and_collect_map_match_the_standard_library(keys in proptest::collection::vec(0..8_u8, 0..60)) {
+        fn dyn_sorts_and_collect_map_match_the_standard_library(keys in proptest::collection::vec(0..8_u8, 0..60)) {
             let pairs: Vec<(u8, usize)> = keys.into_iter().zip(0..).collect();
             let (mut cold, mut standard) = (pairs.clone(), pairs.clone());
-            cold.cold_sort_by_key(|(key, _)| *key);
+            cold.dyn_sort_by_key(|(key, _)| *key);
             standard.sort_by_key(|(key, _)| *key);
             proptest::prop_assert_eq!(cold, standard);
             proptest::prop_assert_eq!(pairs.iter().copied().collect_map(), BTreeMap::from_iter(pairs));

@@ -13,17 +13,17 @@ crate::ids! {
 #[derive(Clone, Debug)]
 pub struct Pool<T> {
     items: IdVec<Spot, T>,
-    free: Vec<u32>,
+    free_slots: Vec<u32>,
 }
 
 impl<T> Pool<T> {
     /// Creates an empty pool.
     pub const fn new() -> Self {
-        Pool { items: IdVec::new(), free: Vec::new() }
+        Pool { items: IdVec::new(), free_slots: Vec::new() }
     }
     /// Stores an item, in a freed slot if there is one, and returns the slot's index.
     pub fn put(&mut self, item: T) -> u32 {
-        match self.free.pop() {
+        match self.free_slots.pop() {
             Some(place) => {
                 self.items[Spot(place)] = item;
                 place
@@ -33,7 +33,7 @@ impl<T> Pool<T> {
     }
     /// Marks the vector slot at index `place` as reusable. The slot must be occupied; this is not checked.
     pub fn free(&mut self, place: u32) {
-        self.free.push(place);
+        self.free_slots.push(place);
     }
     /// Returns the length of the backing vector, including freed slots.
     pub fn len(&self) -> usize {

@@ -65,19 +65,19 @@ pub fn columns(text: &str) -> usize {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LongWordPolicy {
     Split,
-    /// Lets the line overflow, so that a path or a key can be copied.
+    /// Keeps the word whole and lets the line overflow, so that a path or a key can be copied.
     Keep,
 }
 
-/// Joins the words with spaces into one or more lines of at most `room` columns.
+/// Joins the words with spaces into one or more lines of at most `max_columns` columns.
 pub(crate) fn wrap_words<'a>(
     words: impl Iterator<Item = &'a str>,
-    room: usize,
+    max_columns: usize,
     long_words: LongWordPolicy,
 ) -> Vec<String> {
     let (mut lines, mut line, mut used) = (Vec::new(), String::new(), 0);
     for word in words {
-        if used > 0 && used + 1 + columns(word) > room {
+        if used > 0 && used + 1 + columns(word) > max_columns {
             lines.push(std::mem::take(&mut line));
             used = 0;
         } else if used > 0 {
@@ -85,7 +85,7 @@ pub(crate) fn wrap_words<'a>(
             used += 1;
         }
         for c in word.chars() {
-            if long_words == LongWordPolicy::Split && used + width(c) > room {
+            if long_words == LongWordPolicy::Split && used + width(c) > max_columns {
                 lines.push(std::mem::take(&mut line));
                 used = 0;
             }

@@ -4,12 +4,12 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 
-/// A full vector whose length is in this range grows by a factor of [`FAST_GROWTH_FACTOR`], up to the end of the range.
+/// A full vector whose length is in this range grows by a factor of [`FAST_VEC_GROWTH_FACTOR`], up to the end of the range.
 /// Capacity that is never written uses no physical memory, but each reallocation leaves behind a freed block that does.
-const FAST_GROWTH_RANGE: Range<usize> = 1 << 10..1 << 20;
-const FAST_GROWTH_FACTOR: usize = 32;
+const FAST_GROWTH_VEC_LEN_RANGE: Range<usize> = 1 << 10..1 << 20;
+const FAST_VEC_GROWTH_FACTOR: usize = 32;
 /// Number of items by which a short vector's capacity grows.
-const SHORT_GROWTH_STEP: usize = 8;
+const SHORT_VEC_GROWTH_ITEMS: usize = 8;
 
 /// Appends to a vector that may become long, growing its capacity in large steps.
 #[inline]
@@ -33,16 +33,16 @@ pub(crate) fn push_to_bounded_queue<T>(items: &mut VecDeque<T>, max_len: usize, 
 #[inline]
 pub(crate) fn push_growing_in_small_steps<T>(items: &mut Vec<T>, item: T) {
     if items.len() == items.capacity() {
-        items.reserve_exact(SHORT_GROWTH_STEP);
+        items.reserve_exact(SHORT_VEC_GROWTH_ITEMS);
     }
     items.push(item);
 }
 
 #[cold]
 fn capacity_growth_for_len(len: usize) -> usize {
-    if FAST_GROWTH_RANGE.contains(&len) {
-        FAST_GROWTH_RANGE.end.min(len * FAST_GROWTH_FACTOR) - len
+    if FAST_GROWTH_VEC_LEN_RANGE.contains(&len) {
+        FAST_GROWTH_VEC_LEN_RANGE.end.min(len * FAST_VEC_GROWTH_FACTOR) - len
     } else {
-        2 * SHORT_GROWTH_STEP
+        2 * SHORT_VEC_GROWTH_ITEMS
     }
 }

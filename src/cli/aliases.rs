@@ -2,62 +2,61 @@
 //!
 //! An alias is resolved as soon as it is read, so results, certificates and baselines contain only the real names.
 
-use AliasedArgument::{Category, Entry, Page};
+use AliasedArgument::{GuideArg, ListArg, ShowArg};
 
 /// The command-line argument in which an alias is accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum AliasedArgument {
     /// The argument of `list`.
-    Category,
+    ListArg,
     /// The argument of `show`. For an invariant, also a value of `--invariants`.
-    Entry,
+    ShowArg,
     /// The argument of `guide`.
-    Page,
+    GuideArg,
 }
 
-/// Each real name with its aliases.
+/// For each name that the command line accepts: the argument it belongs to, the canonical name and its aliases.
 const ALIASES: &[(AliasedArgument, &str, &[&str])] = &[
-    (Category, "invariants", &["laws", "law", "invariant", "properties"]),
-    (Category, "strategies", &["strategy", "tools", "providers"]),
-    (Category, "scenarios", &["scenario", "examples"]),
-    (Category, "rollouts", &["rollout"]),
-    (Category, "faults", &["fault", "failures", "chaos"]),
-    (Category, "actors", &["actor", "autoscalers"]),
-    (Category, "formats", &["format", "reports"]),
-    (Entry, "budget", &["pdb", "pdbs", "PodDisruptionBudget", "PodDisruptionBudgets"]),
-    (Entry, "etcd-quorum", &["etcd", "quorum"]),
-    (Entry, "version-skew", &["skew"]),
-    (Entry, "api-path", &["api-server", "kube-apiserver"]),
-    (Entry, "identity", &["StatefulSet"]),
-    (Entry, "rollout-progress", &["progressDeadlineSeconds"]),
-    (Entry, "hpa-frozen", &["hpa", "HorizontalPodAutoscaler"]),
-    (Entry, "no-prestop", &["preStop", "preStop-hook"]),
-    (Entry, "five-masters", &["control-plane"]),
-    (Entry, "single-master", &["single-control-plane"]),
-    (Entry, "webhook-deadlock", &["webhook", "admission-webhook"]),
-    (Entry, "memory-kill", &["oom", "OOMKilled"]),
-    (Entry, "image-crash-loop", &["CrashLoopBackOff"]),
-    (Entry, "registry-down", &["ErrImagePull", "ImagePullBackOff"]),
-    (Entry, "dns-down", &["dns", "CoreDNS"]),
-    (Entry, "kubectl-drain", &["drain"]),
-    (Entry, "eks-managed", &["eks"]),
-    (Entry, "gke-surge", &["gke"]),
-    (Entry, "aks-rolling", &["aks"]),
-    (Entry, "cluster-api", &["capi"]),
-    (Entry, "karpenter-drift", &["karpenter"]),
-    (Entry, "openshift-mco", &["openshift"]),
-    (Page, "first", &["getting-started", "quickstart", "tutorial"]),
-    (Page, "import", &["manifests", "helm", "kustomize"]),
-    (Page, "model", &["control-plane", "etcd", "hpa", "pdb", "PodDisruptionBudget", "preStop"]),
-    (Page, "objective", &["objectives", "invariants", "laws", "slo"]),
-    (Page, "faults", &["fault-injection", "chaos"]),
-    (Page, "ci", &["baseline", "github-actions", "gitlab-ci"]),
-    (Page, "scale", &["shard", "sharding"]),
+    (ListArg, "invariants", &["laws", "law", "invariant", "properties"]),
+    (ListArg, "strategies", &["strategy", "tools", "providers"]),
+    (ListArg, "scenarios", &["scenario", "examples"]),
+    (ListArg, "rollouts", &["rollout"]),
+    (ListArg, "faults", &["fault", "failures", "chaos"]),
+    (ListArg, "actors", &["actor", "autoscalers"]),
+    (ListArg, "formats", &["format", "reports"]),
+    (ShowArg, "budget", &["pdb", "pdbs", "PodDisruptionBudget", "PodDisruptionBudgets"]),
+    (ShowArg, "etcd-quorum", &["etcd", "quorum"]),
+    (ShowArg, "version-skew", &["skew"]),
+    (ShowArg, "api-path", &["api-server", "kube-apiserver"]),
+    (ShowArg, "identity", &["StatefulSet"]),
+    (ShowArg, "rollout-progress", &["progressDeadlineSeconds"]),
+    (ShowArg, "hpa-frozen", &["hpa", "HorizontalPodAutoscaler"]),
+    (ShowArg, "no-prestop", &["preStop", "preStop-hook"]),
+    (ShowArg, "five-masters", &["control-plane"]),
+    (ShowArg, "single-master", &["single-control-plane"]),
+    (ShowArg, "webhook-deadlock", &["webhook", "admission-webhook"]),
+    (ShowArg, "memory-kill", &["oom", "OOMKilled"]),
+    (ShowArg, "image-crash-loop", &["CrashLoopBackOff"]),
+    (ShowArg, "registry-down", &["ErrImagePull", "ImagePullBackOff"]),
+    (ShowArg, "dns-down", &["dns", "CoreDNS"]),
+    (ShowArg, "kubectl-drain", &["drain"]),
+    (ShowArg, "eks-managed", &["eks"]),
+    (ShowArg, "gke-surge", &["gke"]),
+    (ShowArg, "aks-rolling", &["aks"]),
+    (ShowArg, "cluster-api", &["capi"]),
+    (ShowArg, "karpenter-drift", &["karpenter"]),
+    (ShowArg, "openshift-mco", &["openshift"]),
+    (GuideArg, "first", &["getting-started", "quickstart", "tutorial"]),
+    (GuideArg, "import", &["manifests", "helm", "kustomize"]),
+    (GuideArg, "model", &["control-plane", "etcd", "hpa", "pdb", "PodDisruptionBudget", "preStop"]),
+    (GuideArg, "objective", &["objectives", "invariants", "laws", "slo"]),
+    (GuideArg, "faults", &["fault-injection", "chaos"]),
+    (GuideArg, "ci", &["baseline", "github-actions", "gitlab-ci"]),
+    (GuideArg, "scale", &["shard", "sharding"]),
 ];
 
-/// The aliases of a category of `list`.
 pub(super) fn category_aliases(name: &str) -> impl Iterator<Item = &'static str> {
-    let rows = ALIASES.iter().filter(move |(scope, real, _)| *scope == Category && *real == name);
+    let rows = ALIASES.iter().filter(move |(scope, real, _)| *scope == ListArg && *real == name);
     rows.flat_map(|(_, _, aliases)| aliases.iter().copied())
 }
 
@@ -91,14 +90,14 @@ mod tests {
         for (scope, real, aliases) in ALIASES {
             for alias in *aliases {
                 match scope {
-                    Category => {
+                    ListArg => {
                         assert_eq!(
                             ListCategory::from_str(alias, false).expect(alias),
                             ListCategory::from_str(real, false).expect(real)
                         )
                     }
-                    Entry => assert_eq!(resolve_name_or_alias(Entry, alias, &entries), Some(*real), "{alias}"),
-                    Page => assert_eq!(resolve_name_or_alias(Page, alias, &pages), Some(*real), "{alias}"),
+                    ShowArg => assert_eq!(resolve_name_or_alias(ShowArg, alias, &entries), Some(*real), "{alias}"),
+                    GuideArg => assert_eq!(resolve_name_or_alias(GuideArg, alias, &pages), Some(*real), "{alias}"),
                 }
             }
         }
@@ -106,7 +105,7 @@ mod tests {
 
     #[test]
     fn a_real_name_wins_over_an_alias() {
-        assert_eq!(resolve_name_or_alias(Entry, "PDB", &["budget", "pdb"]), Some("pdb"));
-        assert_eq!(resolve_name_or_alias(Entry, "hpa", &["budget"]), None);
+        assert_eq!(resolve_name_or_alias(ShowArg, "PDB", &["budget", "pdb"]), Some("pdb"));
+        assert_eq!(resolve_name_or_alias(ShowArg, "hpa", &["budget"]), None);
     }
 }

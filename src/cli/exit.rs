@@ -20,15 +20,15 @@ pub(crate) const JOURNAL_FILE: &str = "state.jsonl";
 #[repr(u8)]
 pub(crate) enum Exit {
     /// The upgrade meets its objective, or the command succeeded.
-    Holds = 0,
+    Success = 0,
     /// The upgrade violates an invariant or misses its objective, or a check such as `verify` failed.
-    Refuted = 1,
+    CheckFailed = 1,
     /// Invalid usage, an invalid scenario, an unknown name or an upgrade that is not allowed.
     BadInput = 2,
     /// No verdict: a limit was reached, or input that is not simulated could hide a violation.
-    Undecided = 3,
+    Inconclusive = 3,
     /// An output could not be written.
-    Unwritable = 5,
+    OutputError = 5,
     /// An internal error or a failed self-check of the simulator (`EX_SOFTWARE` in sysexits.h).
     Internal = 70,
     /// Interrupted (128 + SIGINT, the shell convention). Completed work is saved, and no file is left half written.
@@ -44,9 +44,9 @@ impl From<Exit> for ExitCode {
 impl From<Verdict> for Exit {
     fn from(verdict: Verdict) -> Exit {
         match verdict {
-            Verdict::Holds => Exit::Holds,
-            Verdict::Refuted => Exit::Refuted,
-            Verdict::Undecided => Exit::Undecided,
+            Verdict::Holds => Exit::Success,
+            Verdict::Refuted => Exit::CheckFailed,
+            Verdict::Undecided => Exit::Inconclusive,
         }
     }
 }
@@ -57,7 +57,7 @@ pub(crate) enum Failure {
     /// Invalid input. The message is already formatted and escaped, and may have several lines.
     Input(String),
     /// A scenario failed validation.
-    Refused {
+    InvalidScenario {
         /// All validation errors, formatted as for [`Failure::Input`].
         text: String,
         /// The validation errors as structured records, for JSON output.
@@ -70,7 +70,7 @@ pub(crate) enum Failure {
         /// The underlying error message.
         reason: String,
         /// The fields of the result that could not be saved, to include in JSON output.
-        result: Map<String, Value>,
+        unsaved_result: Map<String, Value>,
     },
     /// A bug in rollproof.
     Internal {
@@ -80,15 +80,15 @@ pub(crate) enum Failure {
         seed: Option<u64>,
     },
     /// The command ended without a verdict. The message gives the reason.
-    Undecided(String),
+    Inconclusive(String),
     /// The user pressed Ctrl-C. The message says how far the work got.
     Interrupted(String),
 }
 
 impl Failure {
-    /// A failed write to this path.
+    /// Creates the error for a failed write to `path`.
     pub(crate) fn write_failed(path: impl Into<PathBuf>, reason: &dyn fmt::Display) -> Failure {
-        Failure::Output { path: path.into(), reason: reason.to_string(), result: Map::new() }
+        Failure::Output { path: path.into(), reason: reason.to_string(), unsaved_result: Map::new() }
     }
 
     /// The error for an unknown name. `help` tells the user how to find a valid one.
@@ -99,29 +99,28 @@ impl Failure {
     /// The failure as JSON: the exit code, the message and any validation errors with their locations.
     pub(crate) fn to_json(&self) -> String {
         let problems = match self {
-            Failure::Refused { problems, .. } => &problems[..],
+            Failure::InvalidScenario { problems, .. } => &problems[..],
             Failure::Input(_)
             | Failure::Output { .. }
             | Failure::Internal { .. }
-            | Failure::Undecided(_)
+            | Failure::Inconclusive(_)
             | Failure::Interrupted(_) => &[],
         };
         let mut failure = json!({
             "schema": 1, "exit_code": self.exit_code() as u8, "error": self.to_string(), "problems": problems,
         });
-        if let Failure::Output { result, .. } = self {
+        if let Failure::Output { unsaved_result: result, .. } = self {
             result.iter().for_each(|(key, value)| failure[key] = value.clone());
         }
         rollproof::report::json::render(&failure)
     }
 
-    /// The exit code for this failure.
     pub(crate) const fn exit_code(&self) -> Exit {
         match self {
-            Failure::Input(_) | Failure::Refused { .. } => Exit::BadInput,
-            Failure::Output { .. } => Exit::Unwritable,
+            Failure::Input(_) | Failure::InvalidScenario { .. } => Exit::BadInput,
+            Failure::Output { .. } => Exit::OutputError,
             Failure::Internal { .. } => Exit::Internal,
-            Failure::Undecided(_) => Exit::Undecided,
+            Failure::Inconclusive(_) => Exit::Inconclusive,
             Failure::Interrupted(_) => Exit::Interrupted,
         }
     }
@@ -131,8 +130,8 @@ impl fmt::Display for Failure {
     /// Formats the failure for a terminal, with control characters from the input escaped.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Failure::Input(text) | Failure::Refused { text, .. } => f.write_str(text.trim_end()),
-            Failure::Undecided(text) => write!(f, "undecided: {}", escaped(text)),
+            Failure::Input(text) | Failure::InvalidScenario { text, .. } => f.write_str(text.trim_end()),
+            Failure::Inconclusive(text) => write!(f, "undecided: {}", escaped(text)),
             Failure::Interrupted(text) => write!(f, "interrupted: {}", escaped(text)),
             Failure::Output { path, reason, .. } => {
                 let path = path.to_string_lossy();
@@ -151,7 +150,7 @@ impl fmt::Display for Failure {
 }
 
 /// Converts the error of a multi-run search into a command failure.
-pub(crate) fn search_failure(failed: Failed) -> Failure {
+pub(crate) fn search_error_to_failure(failed: Failed) -> Failure {
     match failed {
         Failed::Broken { why, never_healthy: true, .. } => {
             Failure::Input(format!("error: {}\n  help: {}", escaped(&why), NeverHealthy::fix_for(&why)))
@@ -164,7 +163,7 @@ pub(crate) fn search_failure(failed: Failed) -> Failure {
             let with = if with.is_empty() { String::new() } else { format!(" with [[fault]] {}", with.join("; ")) };
             Failure::Internal { message: format!("{why}{with}"), seed: Some(seed) }
         }
-        Failed::Limit { .. } => Failure::Undecided(failed.to_string()),
+        Failed::Limit { .. } => Failure::Inconclusive(failed.to_string()),
         Failed::Stopped => Failure::Interrupted("the simulation stopped before it produced a result".to_owned()),
         Failed::Journal(why) => Failure::write_failed(JOURNAL_FILE, &why),
         _ => Failure::Internal { message: failed.to_string(), seed: None },
@@ -175,7 +174,7 @@ impl From<rollproof::SearchError> for Failure {
     fn from(error: rollproof::SearchError) -> Failure {
         match error {
             rollproof::SearchError::Mistaken(message) => Failure::Input(message),
-            rollproof::SearchError::Failed(failed) => search_failure(failed),
+            rollproof::SearchError::Failed(failed) => search_error_to_failure(failed),
         }
     }
 }
@@ -224,12 +223,12 @@ mod tests {
     fn failed_self_check_exits_70_and_never_healthy_cluster_exits_2() {
         let broken = |never_healthy| {
             let faults = vec![vec![("kind".to_owned(), "\"api-cut\"".to_owned())]];
-            search_failure(Failed::Broken { why: "two leaders".to_owned(), seed: 3, faults, never_healthy })
+            search_error_to_failure(Failed::Broken { why: "two leaders".to_owned(), seed: 3, faults, never_healthy })
         };
         assert_eq!(broken(false).exit_code() as u8, 70);
         assert!(broken(false).to_string().contains("seed 3") && broken(false).to_string().contains("api-cut"));
         assert_eq!(broken(true).exit_code() as u8, 2);
-        assert_eq!(search_failure(Failed::Stopped).exit_code() as u8, 130);
-        assert_eq!(search_failure(Failed::Journal("full".to_owned())).exit_code() as u8, 5);
+        assert_eq!(search_error_to_failure(Failed::Stopped).exit_code() as u8, 130);
+        assert_eq!(search_error_to_failure(Failed::Journal("full".to_owned())).exit_code() as u8, 5);
     }
 }

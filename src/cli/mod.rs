@@ -75,34 +75,34 @@ pub fn main() -> ExitCode {
 
 fn dispatch(args: &Args, terminal: &mut Terminal) -> Result<Exit, Failure> {
     match &args.command {
-        Command::Init(init) => init::init(init, terminal),
-        Command::Run(run) => run::run(args, run, terminal),
-        Command::Prove(prove) => prove::prove(args, prove, terminal),
-        Command::Advise(asked) => advise::advise(args, asked, terminal),
-        Command::Compare(compare) => compare::compare(args, compare, terminal),
-        Command::Shell(flags) => shell::shell(args, flags, terminal),
+        Command::Init(init) => init::run_init_command(init, terminal),
+        Command::Run(run) => run::simulate_and_report_one_seed(args, run, terminal),
+        Command::Prove(prove) => prove::run_prove_command(args, prove, terminal),
+        Command::Advise(asked) => advise::run_advise_command(args, asked, terminal),
+        Command::Compare(compare) => compare::run_compare_command(args, compare, terminal),
+        Command::Shell(flags) => shell::run_shell_command(args, flags, terminal),
         Command::Rare(rare) => rare::estimate_rare_failure(args, rare, terminal),
-        Command::Merge(asked) => merge::merge(args, asked, terminal),
-        Command::Verify(verify) => verify::verify(args, verify, terminal),
-        Command::Explain(explain) => explain::explain(args, explain, terminal),
-        Command::Fidelity(fidelity) => fidelity::fidelity(args, fidelity, terminal),
-        Command::Check(check) => check::check(args, check, terminal),
-        Command::Import(import) => import::import(args, import, terminal),
-        Command::Lab(asked) => lab::lab(args, asked, terminal),
-        Command::List(list) => catalogue::list(args, list, terminal),
-        Command::Show(show) => catalogue::show(args, show, terminal),
-        Command::Guide { page } => catalogue::guide(page.as_deref(), terminal),
+        Command::Merge(asked) => merge::run_merge_command(args, asked, terminal),
+        Command::Verify(verify) => verify::run_verify_command(args, verify, terminal),
+        Command::Explain(explain) => explain::run_explain_command(args, explain, terminal),
+        Command::Fidelity(fidelity) => fidelity::run_fidelity_command(args, fidelity, terminal),
+        Command::Check(check) => check::run_check_command(args, check, terminal),
+        Command::Import(import) => import::run_import_command(args, import, terminal),
+        Command::Lab(asked) => lab::run_lab_command(args, asked, terminal),
+        Command::List(list) => catalogue::run_list_command(args, list, terminal),
+        Command::Show(show) => catalogue::run_show_command(args, show, terminal),
+        Command::Guide { page } => catalogue::print_guide_page(page.as_deref(), terminal),
         Command::Schema { of } => catalogue::print_schema(*of, terminal),
-        Command::Completions { shell } => manual::completions(*shell, terminal),
-        Command::Man { command } => manual::man(command.as_deref(), terminal),
+        Command::Completions { shell } => manual::print_completion_script(*shell, terminal),
+        Command::Man { command } => manual::print_man_page(command.as_deref(), terminal),
     }
 }
 
 /// Prints help, the version or a usage error. Write errors, such as a closed pipe, are ignored.
-fn print_usage(UsageError { error, variables }: &UsageError) -> Exit {
+fn print_usage(UsageError { error, env_vars_in_use: variables }: &UsageError) -> Exit {
     let _ = error.print();
     if !variables.is_empty() {
         let _ = writeln!(std::io::stderr(), "note: check these environment variables: {}", variables.join(", "));
     }
-    if error.use_stderr() { Exit::BadInput } else { Exit::Holds }
+    if error.use_stderr() { Exit::BadInput } else { Exit::Success }
 }

@@ -6,17 +6,17 @@ use std::panic::{AssertUnwindSafe, catch_unwind, set_hook, take_hook};
 use super::exit::{Exit, Failure};
 
 thread_local! {
-    static LAST: RefCell<Option<String>> = const { RefCell::new(None) };
+    static LAST_PANIC_MESSAGE: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
 /// Calls `work`, and converts a panic into an internal error with the panic's location and the seed.
 pub(crate) fn catch_panic(seed: Option<u64>, work: impl FnOnce() -> Result<Exit, Failure>) -> Result<Exit, Failure> {
     let before = take_hook();
-    set_hook(Box::new(|panic| LAST.with_borrow_mut(|last| *last = Some(panic.to_string()))));
+    set_hook(Box::new(|panic| LAST_PANIC_MESSAGE.with_borrow_mut(|last| *last = Some(panic.to_string()))));
     let ended = catch_unwind(AssertUnwindSafe(work));
     set_hook(before);
     ended.unwrap_or_else(|_| {
-        let message = LAST.take().unwrap_or_else(|| "a worker thread panicked".to_owned());
+        let message = LAST_PANIC_MESSAGE.take().unwrap_or_else(|| "a worker thread panicked".to_owned());
         Err(Failure::Internal { message, seed })
     })
 }
@@ -34,6 +34,6 @@ mod tests {
             told.contains("two leaders in term 3") && told.contains("panic_guard.rs") && told.contains("seed 7"),
             "{told}"
         );
-        assert_eq!(catch_panic(None, || Ok(Exit::Refuted)), Ok(Exit::Refuted));
+        assert_eq!(catch_panic(None, || Ok(Exit::CheckFailed)), Ok(Exit::CheckFailed));
     }
 }

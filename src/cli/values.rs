@@ -12,8 +12,8 @@ use rollproof::report::formats::{self, Format};
 
 use super::aliases::{self, AliasedArgument};
 
-/// The highest shard count. No proof has this many batches to distribute.
-const SHARDS_MAX: u32 = 10_000;
+/// Maximum number of shards for `--shard`. No proof has this many batches of runs to distribute.
+const MAX_SHARD_COUNT: u32 = 10_000;
 
 /// Parses a report format for `run --write`.
 pub(super) fn parse_run_format(name: &str) -> Result<&'static Format, String> {
@@ -39,13 +39,13 @@ fn parse_format_matching(name: &str, is_supported: impl Fn(&Format) -> bool) -> 
         .ok_or_else(|| format!("valid formats for this command: {names}"))
 }
 
-/// The real name of an invariant. An unknown name is passed on, so that `prove` can suggest the nearest one.
+/// Resolves an invariant's name or alias to its canonical name. An unknown name is returned unchanged, so that `prove`
+/// can suggest the nearest one.
 pub(super) fn parse_invariant_name(term: &str) -> Result<String, Infallible> {
     let names: Vec<&str> = laws::CATALOG.iter().map(Law::name).collect();
-    Ok(aliases::resolve_name_or_alias(AliasedArgument::Entry, term, &names).unwrap_or(term).to_owned())
+    Ok(aliases::resolve_name_or_alias(AliasedArgument::ShowArg, term, &names).unwrap_or(term).to_owned())
 }
 
-/// Value parser for a number of threads.
 pub(super) fn job_count_parser() -> RangedI64ValueParser<u32> {
     clap::value_parser!(u32).range(1..=4096)
 }
@@ -86,7 +86,7 @@ pub(super) fn parse_load_factor(text: &str) -> Result<f64, String> {
 pub(super) fn parse_shard(text: &str) -> Result<Part, String> {
     let numbers = text.split_once('/').and_then(|(number, of)| Some((number.parse().ok()?, of.parse().ok()?)));
     match numbers {
-        Some((number, of)) if (1..=of).contains(&number) && of <= SHARDS_MAX => Ok(Part { number, of }),
-        _ => Err(format!("expected K/N for shard K of N, such as 2/4, with N at most {SHARDS_MAX}")),
+        Some((number, of)) if (1..=of).contains(&number) && of <= MAX_SHARD_COUNT => Ok(Part { number, of }),
+        _ => Err(format!("expected K/N for shard K of N, such as 2/4, with N at most {MAX_SHARD_COUNT}")),
     }
 }

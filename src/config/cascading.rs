@@ -17,7 +17,7 @@ impl Diagnostics {
     /// Removes duplicate diagnostics, and errors that may only be consequences of other errors.
     pub fn drop_followers(&self, root: &Table) {
         let mut reported = self.reported.borrow_mut();
-        let of_one_value = std::mem::take(&mut reported.misread);
+        let of_one_value = std::mem::take(&mut reported.malformed_value_indexes);
         let problems = &mut reported.problems;
         // Only consistency errors can cascade: every other error is about a single value, key or name.
         let may_follow = |(at, problem): (usize, &Problem)| {
@@ -89,7 +89,8 @@ fn map_locations_to_section(
 mod tests {
     use crate::config::{Diagnostics, Problem, Reader, Sources, code, parse};
 
-    /// Returns the messages that survive suppression when every pool reports a consistency error.
+    /// Reports a consistency error for every pool in `text`, suppresses cascading errors, and returns the remaining
+    /// messages.
     fn unsuppressed_error_messages(text: &str) -> Vec<String> {
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
         let id = sources.add("plan.toml", text);

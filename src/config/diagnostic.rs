@@ -3,7 +3,7 @@
 use std::cell::{Cell, RefCell};
 
 use super::source::{SourceId, TextSpan};
-use crate::base::ColdSort;
+use crate::base::DynSort;
 
 /// Diagnostic codes for reading configuration. Codes are stable: a code is never reused with another meaning.
 pub mod code {
@@ -113,45 +113,45 @@ impl Problem {
 }
 
 /// Maximum number of diagnostics stored. Further ones are only counted, because a broken file can produce a million.
-const MAX_STORED: usize = 10_000;
+const MAX_STORED_DIAGNOSTICS: usize = 10_000;
 
 /// The stored diagnostics, in the order in which they were reported.
 #[derive(Clone, Debug, Default)]
 pub(super) struct StoredProblems {
     pub(super) problems: Vec<Problem>,
     /// Indexes into `problems` of the errors about a single malformed value, as opposed to a conflict between values.
-    pub(super) misread: Vec<usize>,
+    pub(super) malformed_value_indexes: Vec<usize>,
 }
 
 /// Collects the diagnostics for one input. All readers of the input share it, so it uses interior mutability.
 #[derive(Clone, Debug, Default)]
 pub struct Diagnostics {
     pub(super) reported: RefCell<StoredProblems>,
-    left_out: Cell<usize>,
-    damage: RefCell<Vec<(SourceId, usize)>>,
+    omitted_count: Cell<usize>,
+    broken_syntax_offsets: RefCell<Vec<(SourceId, usize)>>,
 }
 
 impl Diagnostics {
     /// Creates an empty collection.
     pub const fn new() -> Diagnostics {
         Diagnostics {
-            reported: RefCell::new(StoredProblems { problems: Vec::new(), misread: Vec::new() }),
-            left_out: Cell::new(0),
-            damage: RefCell::new(Vec::new()),
+            reported: RefCell::new(StoredProblems { problems: Vec::new(), malformed_value_indexes: Vec::new() }),
+            omitted_count: Cell::new(0),
+            broken_syntax_offsets: RefCell::new(Vec::new()),
         }
     }
 
     /// Records a diagnostic.
     pub fn report(&self, problem: Problem) {
         let problems = &mut self.reported.borrow_mut().problems;
-        if problems.len() < MAX_STORED { problems.push(problem) } else { self.add_to_omitted_count(1) }
+        if problems.len() < MAX_STORED_DIAGNOSTICS { problems.push(problem) } else { self.add_to_omitted_count(1) }
     }
 
     /// Records an error about a malformed value, which the caller then replaces with a default.
     pub(super) fn report_malformed_value(&self, problem: Problem) {
         let place = self.reported.borrow().problems.len();
-        if place < MAX_STORED {
-            self.reported.borrow_mut().misread.push(place);
+        if place < MAX_STORED_DIAGNOSTICS {
+            self.reported.borrow_mut().malformed_value_indexes.push(place);
         }
         self.report(problem);
     }
@@ -168,18 +168,18 @@ impl Diagnostics {
 
     /// Counts diagnostics that are not stored.
     pub(super) fn add_to_omitted_count(&self, count: usize) {
-        self.left_out.set(self.left_out.get().saturating_add(count));
+        self.omitted_count.set(self.omitted_count.get().saturating_add(count));
     }
 
     /// Returns the number of diagnostics that were only counted, and so are missing from [`Diagnostics::sorted`].
     pub fn left_out(&self) -> usize {
-        self.left_out.get()
+        self.omitted_count.get()
     }
 
     /// Returns whether any diagnostic is an error.
     pub fn has_errors(&self) -> bool {
         // A diagnostic that was not stored because of the limit may have been an error.
-        self.left_out.get() > 0
+        self.omitted_count.get() > 0
             || self.reported.borrow().problems.iter().any(|problem| problem.severity == Severity::Error)
     }
 
@@ -192,7 +192,7 @@ impl Diagnostics {
     /// come last.
     pub fn sorted(&self) -> Vec<Problem> {
         let mut all = self.reported.borrow().problems.clone();
-        all.cold_sort_by_key(|problem| {
+        all.dyn_sort_by_key(|problem| {
             let (source, start) = match problem.place {
                 Place::Whole(source) => (source.0, 0),
                 Place::At(source, span) => (source.0, span.start),
@@ -206,7 +206,7 @@ impl Diagnostics {
     /// Records that a source's structure is broken from byte `byte_offset` on, so later keys may be lost or in the
     /// wrong table.
     pub(super) fn record_broken_syntax_from(&self, source: SourceId, byte_offset: usize) {
-        let mut damage = self.damage.borrow_mut();
+        let mut damage = self.broken_syntax_offsets.borrow_mut();
         match damage.iter_mut().find(|(known, _)| *known == source) {
             Some((_, start)) => *start = byte_offset.min(*start),
             None => damage.push((source, byte_offset)),
@@ -215,14 +215,14 @@ impl Diagnostics {
 
     /// Returns whether broken syntax may have hidden keys, in which case missing keys should not be reported.
     pub(super) fn has_broken_syntax(&self) -> bool {
-        !self.damage.borrow().is_empty()
+        !self.broken_syntax_offsets.borrow().is_empty()
     }
 
     /// Returns whether `place` follows broken syntax. A key there may belong to another table, so it should not be
     /// reported as unknown.
     pub(super) fn follows_broken_syntax(&self, place: Place) -> bool {
         let Place::At(source, span) = place else { return false };
-        self.damage.borrow().iter().any(|&(damaged, from)| source == damaged && span.end >= from)
+        self.broken_syntax_offsets.borrow().iter().any(|&(damaged, from)| source == damaged && span.end >= from)
     }
 }
 

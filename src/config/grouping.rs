@@ -5,7 +5,7 @@ use super::diagnostic::{Place, Problem, Severity};
 /// A diagnostic, and the other locations that have the same mistake.
 pub(super) struct ProblemGroup {
     pub(super) problem: Problem,
-    pub(super) also: Vec<Place>,
+    pub(super) other_locations: Vec<Place>,
 }
 
 /// Groups diagnostics whose text differs only in table names and values. Groups are ordered by first occurrence.
@@ -20,8 +20,8 @@ pub(super) fn group_similar_problems(problems: Vec<Problem>) -> Vec<ProblemGroup
         );
         let group = *known.entry((problem.severity, problem.code, words)).or_insert(groups.len());
         match groups.get_mut(group).filter(|_| problem.labels.is_empty()) {
-            Some(first) => first.also.push(problem.place),
-            None => groups.push(ProblemGroup { problem, also: Vec::new() }),
+            Some(first) => first.other_locations.push(problem.place),
+            None => groups.push(ProblemGroup { problem, other_locations: Vec::new() }),
         }
     }
     groups
@@ -60,7 +60,7 @@ mod tests {
             told("unknown key `grase` in `app.b`"),
             told("unknown key `cuont` in `app.b`"),
         ]);
-        let counts: Vec<usize> = groups.iter().map(|group| group.also.len()).collect();
+        let counts: Vec<usize> = groups.iter().map(|group| group.other_locations.len()).collect();
         assert_eq!(counts, [1, 0, 1, 0]);
     }
 }

@@ -19,7 +19,7 @@ use crate::engine::Dist;
 #[derive(Clone, Debug)]
 pub struct Item<'a> {
     value: Option<&'a Value>,
-    parent: Place,
+    parent_location: Place,
     path: String,
     problems: &'a Diagnostics,
 }
@@ -34,7 +34,7 @@ impl<'a> Item<'a> {
         path: String,
         problems: &'a Diagnostics,
     ) -> Item<'a> {
-        Item { value, parent, path, problems }
+        Item { value, parent_location: parent, path, problems }
     }
 
     /// Returns whether the key is present, even with an invalid value.
@@ -49,7 +49,7 @@ impl<'a> Item<'a> {
 
     /// Returns the location of the value, or of the enclosing table if the key is absent.
     pub fn place(&self) -> Place {
-        self.value.map_or(self.parent, |value| value.place)
+        self.value.map_or(self.parent_location, |value| value.place)
     }
 
     /// Returns the key's dotted path from the root, as shown in messages.

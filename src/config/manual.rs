@@ -8,8 +8,7 @@ use super::render::wrap_into_lines;
 use super::settings::{Entry, Kind, Setting, Values};
 use super::value::{Value, ValueKind};
 
-/// Width of the manual, in characters.
-const WIDTH: usize = 80;
+const MANUAL_WIDTH_COLUMNS: usize = 80;
 
 /// JSON Schema pattern for a duration: numbers with units, or `0`.
 const DURATION_PATTERN: &str = r"^\s*(0|([0-9]+(\.[0-9]+)?\s*[a-zµ]+\s*)+)$";
@@ -113,7 +112,7 @@ fn toml_to_json(value: &Value) -> Json {
 /// Formats the entry's manual as 80-column plain text: its description, each setting's default, unit, range and source,
 /// and the sources for its behaviour.
 pub fn manual(entry: &Entry) -> String {
-    manual_within(entry, WIDTH)
+    manual_within(entry, MANUAL_WIDTH_COLUMNS)
 }
 
 /// Like [`manual`], but wrapped to `columns` characters.
@@ -150,7 +149,7 @@ pub fn manual_within(entry: &Entry, columns: usize) -> String {
 pub fn resolved(values: &Values) -> Vec<String> {
     let line = |(setting, field): (&'static Setting, &super::settings::SettingValue)| {
         let line = format!("{} = {}", setting.key, field.text);
-        match field.given {
+        match field.location {
             Some(_) => line,
             None => format!("{line}  # default: {}", setting.source),
         }
@@ -182,7 +181,7 @@ mod tests {
     #[test]
     fn the_manual_names_every_setting_with_default_range_unit_and_source() {
         let text = manual(&VALID_ENTRY);
-        assert!(text.lines().all(|line| line.chars().count() <= WIDTH), "{text}");
+        assert!(text.lines().all(|line| line.chars().count() <= MANUAL_WIDTH_COLUMNS), "{text}");
         for setting in VALID_ENTRY.settings {
             assert!(text.contains(&format!("  {} = {}\n", setting.key, setting.default)), "{text}");
         }

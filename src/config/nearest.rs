@@ -6,7 +6,7 @@
 /// name's length, but at least one edit. Case and the difference between `-` and `_` are ignored. The first candidate
 /// wins a tie.
 pub fn nearest<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
-    /// Longer names are skipped, to bound the work.
+    /// Names longer than this get no "did you mean" suggestion, which bounds the cost of computing edit distances.
     const MAX_NAME_LEN: usize = 64;
     let (wanted, length) = (to_lowercase_snake_case(name), name.chars().count());
     if length > MAX_NAME_LEN {
@@ -19,7 +19,8 @@ pub fn nearest<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) ->
         if longer > MAX_NAME_LEN || length.abs_diff(candidate_length) > allowed {
             return None;
         }
-        // Require some overlap: any single letter is one edit away from any other.
+        // Require fewer edits than the longer name has characters, or any single letter would be suggested for any
+        // other.
         Some(strsim::osa_distance(&wanted, &to_lowercase_snake_case(candidate)))
             .filter(|edits| *edits <= allowed && *edits < longer)
     };

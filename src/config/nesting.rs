@@ -24,9 +24,9 @@ pub(super) fn enclosing_bracket_offsets(
     let mut scan = NestingScanner::new(text.as_bytes());
     let mut open = None;
     let mut answer = |until: usize| {
-        while scan.at < until && scan.next_token().is_some() {
-            if scan.at <= until {
-                open = scan.open.last().map(|level| level.start);
+        while scan.offset < until && scan.next_token().is_some() {
+            if scan.offset <= until {
+                open = scan.open_levels.last().map(|level| level.start_offset);
             }
         }
         open
@@ -37,21 +37,21 @@ pub(super) fn enclosing_bracket_offsets(
 /// One nesting level: an unclosed bracket or brace, or the top level of the document.
 #[derive(Clone, Copy, Default)]
 struct NestingLevel {
-    start: usize,
-    closed_by: u8,
+    start_offset: usize,
+    closing_byte: u8,
     /// Number of dots so far in the current dotted key.
-    dots: usize,
+    key_dot_count: usize,
     /// True after `=` and anywhere in an array, where dots are decimal points and not key separators.
     in_value: bool,
 }
 
 struct NestingScanner<'a> {
     bytes: &'a [u8],
-    at: usize,
-    ground: NestingLevel,
-    open: Vec<NestingLevel>,
-    dots: usize,
-    header: usize,
+    offset: usize,
+    top_level: NestingLevel,
+    open_levels: Vec<NestingLevel>,
+    key_dot_count: usize,
+    header_depth: usize,
     in_header: bool,
     line_is_blank: bool,
 }
@@ -60,43 +60,48 @@ impl<'a> NestingScanner<'a> {
     fn new(bytes: &'a [u8]) -> NestingScanner<'a> {
         NestingScanner {
             bytes,
-            at: 0,
-            ground: NestingLevel::default(),
-            open: Vec::new(),
-            dots: 0,
-            header: 0,
+            offset: 0,
+            top_level: NestingLevel::default(),
+            open_levels: Vec::new(),
+            key_dot_count: 0,
+            header_depth: 0,
             in_header: false,
             line_is_blank: true,
         }
     }
 
     fn depth(&self) -> usize {
-        self.header + self.open.len() + self.dots
+        self.header_depth + self.open_levels.len() + self.key_dot_count
     }
 
     /// Consumes one token and returns its start offset.
     fn next_token(&mut self) -> Option<usize> {
-        let at = self.at;
+        let at = self.offset;
         let byte = *self.bytes.get(at)?;
-        self.at += 1;
+        self.offset += 1;
         match byte {
             b' ' | b'\t' | b'\r' => return Some(at),
             b'\n' => self.handle_end_of_line(),
             b'#' => self.skip_until(|b| b == b'\n'),
             b'"' | b'\'' => self.skip_string(byte),
-            b'[' if self.open.is_empty() && self.line_is_blank => self.start_table_header(),
+            b'[' if self.open_levels.is_empty() && self.line_is_blank => self.start_table_header(),
             b'[' | b'{' if !self.in_header => {
                 let closed_by = if byte == b'[' { b']' } else { b'}' };
-                self.open.push(NestingLevel { start: at, closed_by, dots: 0, in_value: byte == b'[' });
+                self.open_levels.push(NestingLevel {
+                    start_offset: at,
+                    closing_byte: closed_by,
+                    key_dot_count: 0,
+                    in_value: byte == b'[',
+                });
             }
-            b']' | b'}' if self.open.last().is_some_and(|level| level.closed_by == byte) => {
+            b']' | b'}' if self.open_levels.last().is_some_and(|level| level.closing_byte == byte) => {
                 self.handle_end_of_key();
-                self.open.pop();
+                self.open_levels.pop();
             }
-            b'.' if self.in_header => self.header += 1,
+            b'.' if self.in_header => self.header_depth += 1,
             b'.' if !self.current_level().in_value => {
-                self.current_level().dots += 1;
-                self.dots += 1;
+                self.current_level().key_dot_count += 1;
+                self.key_dot_count += 1;
             }
             b'=' => self.current_level().in_value = true,
             b',' => self.handle_end_of_key(),
@@ -110,18 +115,18 @@ impl<'a> NestingScanner<'a> {
     }
 
     fn current_level(&mut self) -> &mut NestingLevel {
-        self.open.last_mut().unwrap_or(&mut self.ground)
+        self.open_levels.last_mut().unwrap_or(&mut self.top_level)
     }
 
     fn handle_end_of_key(&mut self) {
         let level = self.current_level();
-        let dots = std::mem::take(&mut level.dots);
-        level.in_value = level.closed_by == b']';
-        self.dots -= dots;
+        let dots = std::mem::take(&mut level.key_dot_count);
+        level.in_value = level.closing_byte == b']';
+        self.key_dot_count -= dots;
     }
 
     fn handle_end_of_line(&mut self) {
-        if self.open.is_empty() {
+        if self.open_levels.is_empty() {
             self.handle_end_of_key();
             self.in_header = false;
             self.line_is_blank = true;
@@ -130,48 +135,48 @@ impl<'a> NestingScanner<'a> {
 
     fn start_table_header(&mut self) {
         self.in_header = true;
-        self.header = 1;
-        if self.bytes.get(self.at) == Some(&b'[') {
-            self.at += 1;
-            self.header = 2;
+        self.header_depth = 1;
+        if self.bytes.get(self.offset) == Some(&b'[') {
+            self.offset += 1;
+            self.header_depth = 2;
         }
     }
 
     fn skip_until(&mut self, is_stop_byte: impl Fn(u8) -> bool) {
-        let rest = &self.bytes[self.at..];
-        self.at += rest.iter().position(|&b| is_stop_byte(b)).unwrap_or(rest.len());
+        let rest = &self.bytes[self.offset..];
+        self.offset += rest.iter().position(|&b| is_stop_byte(b)).unwrap_or(rest.len());
     }
 
     /// Skips any of TOML's four kinds of string. As in the parser's error recovery, an unterminated string ends at the
     /// end of the line, or at the end of the text if it is a multi-line string.
     fn skip_string(&mut self, quote: u8) {
         let escapes = quote == b'"';
-        if self.bytes[self.at..].starts_with(&[quote, quote]) {
-            self.at += 2;
-            while self.at < self.bytes.len() {
-                if escapes && self.bytes[self.at] == b'\\' {
-                    self.at += 2;
-                } else if self.bytes[self.at..].starts_with(&[quote, quote, quote]) {
-                    self.at += 3;
+        if self.bytes[self.offset..].starts_with(&[quote, quote]) {
+            self.offset += 2;
+            while self.offset < self.bytes.len() {
+                if escapes && self.bytes[self.offset] == b'\\' {
+                    self.offset += 2;
+                } else if self.bytes[self.offset..].starts_with(&[quote, quote, quote]) {
+                    self.offset += 3;
                     // TOML allows up to two extra quotes before the closing three.
                     for _ in 0..2 {
-                        self.at += usize::from(self.bytes.get(self.at) == Some(&quote));
+                        self.offset += usize::from(self.bytes.get(self.offset) == Some(&quote));
                     }
                     return;
                 } else {
-                    self.at += 1;
+                    self.offset += 1;
                 }
             }
-            self.at = self.bytes.len();
+            self.offset = self.bytes.len();
             return;
         }
-        while let Some(&byte) = self.bytes.get(self.at).filter(|&&byte| byte != b'\n') {
-            self.at += 1;
-            let escaped = self.bytes.get(self.at);
+        while let Some(&byte) = self.bytes.get(self.offset).filter(|&&byte| byte != b'\n') {
+            self.offset += 1;
+            let escaped = self.bytes.get(self.offset);
             if byte == quote {
                 return;
             } else if escapes && byte == b'\\' && matches!(escaped, Some(b'\\' | b'"')) {
-                self.at += 1;
+                self.offset += 1;
             }
         }
     }

@@ -8,8 +8,7 @@ use super::table::{location_in_source, parse_value};
 use super::value::{Key, Table, Value, ValueKind};
 use super::wildcard;
 
-/// Maximum number of segments in an override's path.
-const MAX_SEGMENTS: usize = 32;
+const MAX_KEY_PATH_SEGMENTS: usize = 32;
 
 /// A parsed `--set` override: a key path and the value to assign to it.
 #[derive(Clone, Debug, PartialEq)]
@@ -215,7 +214,7 @@ fn parse_path(text: &str, id: SourceId) -> Result<(Vec<PathSegment>, usize), Pro
             path.push(PathSegment { key, is_index: true });
             at = close + 1 + leading_whitespace_len(&text[close + 1..]);
         }
-        if path.len() > MAX_SEGMENTS {
+        if path.len() > MAX_KEY_PATH_SEGMENTS {
             return Err(wrong(at, "the setting's path has more than 32 segments"));
         }
         match text[at..].bytes().next() {
@@ -281,19 +280,20 @@ mod tests {
     use crate::config::printed::printed;
     use crate::config::{parse, render};
 
-    const FILE: &str = "[cluster]\nversion = \"1.14.10\"\n[[node_pool]]\nname = \"masters\"\ncount = 3\n[[node_pool]]\nname = \
+    const TEST_SCENARIO_TOML: &str = "[cluster]\nversion = \"1.14.10\"\n[[node_pool]]\nname = \"masters\"\ncount = 3\n[[node_pool]]\nname = \
                         \"workers\"\ncount = 6\n[app.web]\nreplicas = 3\npdb = { max_unavailable = 1 }\n";
-    const EXCLUSIVE_KEYS: &[&[&str]] = &[&["pdb.min_available", "pdb.max_unavailable"], &["fixed", "lognormal"]];
+    const MUTUALLY_EXCLUSIVE_KEY_GROUPS: &[&[&str]] =
+        &[&["pdb.min_available", "pdb.max_unavailable"], &["fixed", "lognormal"]];
 
-    /// Applies the overrides to `FILE` and returns the printed result, or the rendered errors.
+    /// Applies the overrides to `TEST_SCENARIO_TOML` and returns the printed result, or the rendered errors.
     fn apply_overrides(arguments: &[&str]) -> Result<String, String> {
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
-        let id = sources.add("plan.toml", FILE);
+        let id = sources.add("plan.toml", TEST_SCENARIO_TOML);
         let mut root = parse(&sources, id, &problems);
         for (index, argument) in arguments.iter().enumerate() {
             let name = format!("--set #{}", index + 1);
             if let Some(change) = Override::parse(argument, &name, &mut sources, &problems) {
-                change.apply(&mut root, EXCLUSIVE_KEYS, &problems);
+                change.apply(&mut root, MUTUALLY_EXCLUSIVE_KEY_GROUPS, &problems);
             }
         }
         if problems.has_errors() { Err(render(&sources, &problems)) } else { Ok(printed(&root)) }
@@ -363,7 +363,8 @@ mod tests {
             "app = { web = { replicas = 3, pdb = \"none\" } }"
         );
         assert_eq!(app_toml_line_after_overrides(&["app.web.pdb='none'", "app.web.pdb.min_available=1"]), min);
-        // The exclusive group is qualified with `pdb`, so both keys may coexist in other tables.
+        // The mutually exclusive keys are declared as `pdb.min_available` and `pdb.max_unavailable`, so both may
+        // coexist in other tables.
         assert!(
             app_toml_line_after_overrides(&["app.web.x.max_unavailable=1", "app.web.x.min_available=1"])
                 .contains("x = { max_unavailable = 1, min_")
@@ -404,7 +405,7 @@ mod tests {
     #[test]
     fn value_locations_point_into_the_override_argument() {
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
-        let file = sources.add("plan.toml", FILE);
+        let file = sources.add("plan.toml", TEST_SCENARIO_TOML);
         let mut root = parse(&sources, file, &problems);
         let change =
             Override::parse("app.web.wait = 10", "--set #1", &mut sources, &problems).expect("a sound override");

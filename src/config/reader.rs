@@ -45,10 +45,10 @@ const MAX_SUGGESTIONS: usize = 50;
 pub struct Reader<'a> {
     table: &'a Table,
     path: String,
-    known: Vec<&'static str>,
+    known_keys: Vec<&'static str>,
     /// Groups of alternative required keys that were all absent. They are reported at the end, unless an unknown key
     /// turns out to be a misspelling of one of them.
-    missing: Vec<Vec<&'static str>>,
+    missing_key_groups: Vec<Vec<&'static str>>,
     problems: &'a Diagnostics,
     finished: bool,
 }
@@ -60,22 +60,22 @@ impl<'a> Reader<'a> {
     }
 
     pub(super) const fn for_table(table: &'a Table, path: String, problems: &'a Diagnostics) -> Reader<'a> {
-        Reader { table, path, known: Vec::new(), missing: Vec::new(), problems, finished: false }
+        Reader { table, path, known_keys: Vec::new(), missing_key_groups: Vec::new(), problems, finished: false }
     }
 
     /// Looks up a required key. If it is absent, the item's getters return `None` and [`Reader::finish`] reports it.
     pub fn required(&mut self, key: &'static str) -> Item<'a> {
         let item = self.optional(key);
         if !item.is_given() {
-            self.missing.push(vec![key]);
+            self.missing_key_groups.push(vec![key]);
         }
         item
     }
 
     /// Looks up an optional key. If it is absent, the item's getters return `None`.
     pub fn optional(&mut self, key: &'static str) -> Item<'a> {
-        if !self.known.contains(&key) {
-            self.known.push(key);
+        if !self.known_keys.contains(&key) {
+            self.known_keys.push(key);
         }
         Item::new(self.table.get(key), self.table.place, self.dotted_path_of(key), self.problems)
     }
@@ -93,7 +93,7 @@ impl<'a> Reader<'a> {
         }
         match given.as_slice() {
             [] => {
-                self.missing.push(keys.to_vec());
+                self.missing_key_groups.push(keys.to_vec());
                 None
             }
             [_] => given.pop(),
@@ -153,7 +153,7 @@ impl<'a> Reader<'a> {
         let mut misspelt: Vec<&str> = Vec::new();
         let mut suggested = 0;
         for (key, _) in &self.table.entries {
-            if self.known.contains(&key.name.as_str()) || self.problems.follows_broken_syntax(key.place) {
+            if self.known_keys.contains(&key.name.as_str()) || self.problems.follows_broken_syntax(key.place) {
                 continue;
             }
             let message = match self.path.is_empty() {
@@ -163,7 +163,7 @@ impl<'a> Reader<'a> {
             let mut problem = Problem::error(code::UNKNOWN_KEY, message, key.place);
             suggested += 1;
             if suggested <= MAX_SUGGESTIONS {
-                let meant = nearest(&key.name, self.known.iter().copied());
+                let meant = nearest(&key.name, self.known_keys.iter().copied());
                 misspelt.extend(meant);
                 problem = problem.help(self.unknown_key_help(meant));
             }
@@ -184,7 +184,8 @@ impl<'a> Reader<'a> {
         if self.problems.has_broken_syntax() {
             return;
         }
-        for group in self.missing.iter().filter(|group| !group.iter().any(|key| misspelt_keys.contains(key))) {
+        for group in self.missing_key_groups.iter().filter(|group| !group.iter().any(|key| misspelt_keys.contains(key)))
+        {
             let message = match group.as_slice() {
                 [key] => format!("`{}` is missing", self.dotted_path_of(key)),
                 _ => format!("{} needs one of {}", self.table_description(), backticked_list(group)),
@@ -196,8 +197,8 @@ impl<'a> Reader<'a> {
     fn unknown_key_help(&self, closest_key: Option<&str>) -> String {
         match closest_key {
             Some(closest_key) => format!("did you mean `{closest_key}`?"),
-            None if self.known.is_empty() => "this table accepts no keys".to_owned(),
-            None => format!("known keys: {}", self.known.join(", ")),
+            None if self.known_keys.is_empty() => "this table accepts no keys".to_owned(),
+            None => format!("known keys: {}", self.known_keys.join(", ")),
         }
     }
 

@@ -12,11 +12,11 @@ use crate::base::text_width::{LongWordPolicy, wrap_words};
 pub const SHOWN: usize = 50;
 
 /// Maximum width of a source excerpt, including its line number, in characters.
-const WIDTH: usize = 80;
+const EXCERPT_WIDTH_COLUMNS: usize = 80;
 
 /// Bytes of a line considered on each side of a location. Enough to fill the terminal's width even with multi-byte
 /// characters.
-const CONTEXT_BYTES: usize = 6 * WIDTH;
+const EXCERPT_CONTEXT_BYTES: usize = 6 * EXCERPT_WIDTH_COLUMNS;
 
 /// Renders up to [`SHOWN`] diagnostics in source order:
 ///
@@ -30,13 +30,13 @@ const CONTEXT_BYTES: usize = 6 * WIDTH;
 /// Text from the input is escaped, so the only control characters in the output are newlines. Each message stays on one
 /// line, for editors and other programs.
 pub fn render(sources: &Sources, problems: &Diagnostics) -> String {
-    let each = problems.sorted().into_iter().map(|problem| ProblemGroup { problem, also: Vec::new() });
+    let each = problems.sorted().into_iter().map(|problem| ProblemGroup { problem, other_locations: Vec::new() });
     render_problem_groups(sources, problems, &each.collect::<Vec<_>>(), usize::MAX)
 }
 
 /// Like [`render`], but for an 80-column terminal: wraps long messages and shows a repeated mistake only once.
 pub fn render_wrapped(sources: &Sources, problems: &Diagnostics) -> String {
-    render_problem_groups(sources, problems, &group_similar_problems(problems.sorted()), WIDTH - 4)
+    render_problem_groups(sources, problems, &group_similar_problems(problems.sorted()), EXCERPT_WIDTH_COLUMNS - 4)
 }
 
 /// Returns the number of distinct mistakes, after grouping repeated ones as [`render_wrapped`] does.
@@ -51,7 +51,7 @@ fn render_problem_groups(sources: &Sources, problems: &Diagnostics, groups: &[Pr
             text.push('\n');
         }
         push_problem(&mut text, sources, &mistake.problem, width);
-        push_other_locations(&mut text, sources, &mistake.also);
+        push_other_locations(&mut text, sources, &mistake.other_locations);
     }
     let more = groups.len().saturating_sub(SHOWN) + problems.left_out();
     if more > 0 {
@@ -79,7 +79,7 @@ fn push_problem(text: &mut String, sources: &Sources, problem: &Problem, width: 
         push_source_excerpt(text, sources, label.place, '-', &label.text);
     }
     if let Some(help) = &problem.help {
-        push_wrapped(text, "  ", &format!("help: {}", escaped(help)), WIDTH - 4);
+        push_wrapped(text, "  ", &format!("help: {}", escaped(help)), EXCERPT_WIDTH_COLUMNS - 4);
     }
 }
 
@@ -99,7 +99,7 @@ fn push_other_locations(text: &mut String, sources: &Sources, other_places: &[Pl
         more => format!(" and {more} more"),
     };
     let word = if other_places.len() == 1 { "line" } else { "lines" };
-    push_wrapped(text, "  ", &format!("also on {word} {}{more}", lines.join(", ")), WIDTH - 4);
+    push_wrapped(text, "  ", &format!("also on {word} {}{more}", lines.join(", ")), EXCERPT_WIDTH_COLUMNS - 4);
 }
 
 fn same_source(a: Place, b: Place) -> bool {
@@ -136,8 +136,15 @@ fn push_source_excerpt(text: &mut String, sources: &Sources, place: Place, under
     let (line, _) = source.line_column(span.start);
     let number = format!("{line:>5}");
     let _ = writeln!(text, "{number} | {}", excerpt.line);
-    let underline: String = std::iter::repeat_n(underline_char, excerpt.marked).collect();
-    let _ = write!(text, "{:width$} | {:indent$}{underline}", "", "", width = number.len(), indent = excerpt.indent);
+    let underline: String = std::iter::repeat_n(underline_char, excerpt.underline_width).collect();
+    let _ = write!(
+        text,
+        "{:width$} | {:indent$}{underline}",
+        "",
+        "",
+        width = number.len(),
+        indent = excerpt.underline_start
+    );
     if !label.is_empty() {
         let _ = write!(text, " {}", escaped(label));
     }
@@ -147,8 +154,8 @@ fn push_source_excerpt(text: &mut String, sources: &Sources, place: Place, under
 /// The printable part of a source line around a span, with the position and length of its underline.
 struct SourceLineExcerpt {
     line: String,
-    indent: usize,
-    marked: usize,
+    underline_start: usize,
+    underline_width: usize,
 }
 
 impl SourceLineExcerpt {
@@ -157,8 +164,8 @@ impl SourceLineExcerpt {
         let line_start = source.text[..start].rfind('\n').map_or(0, |newline| newline + 1);
         let line_end = source.text[start..].find('\n').map_or(source.text.len(), |length| start + length);
         // Skip text far from the span, since it would be truncated anyway.
-        let line_start = line_start.max(floor_char_boundary(&source.text, start.saturating_sub(CONTEXT_BYTES)));
-        let line_end = line_end.min(floor_char_boundary(&source.text, start + CONTEXT_BYTES));
+        let line_start = line_start.max(floor_char_boundary(&source.text, start.saturating_sub(EXCERPT_CONTEXT_BYTES)));
+        let line_end = line_end.min(floor_char_boundary(&source.text, start + EXCERPT_CONTEXT_BYTES));
         let line = source.text[line_start..line_end].trim_end_matches('\r');
         let (from, to) = (start - line_start, span.end.saturating_sub(line_start));
         // Compute each character's printed form, to choose the visible range and position the underline.
@@ -178,12 +185,12 @@ impl SourceLineExcerpt {
     }
 }
 
-/// Truncates a line to the terminal's width around the bytes `from..to`. Each cell is a character's byte offset and
-/// printed form.
+/// Truncates a line to the terminal's width around the bytes `from..to`. `chars_by_offset` holds each character's byte
+/// offset and printed form.
 fn truncate_line_around_range(chars_by_offset: &[(usize, String)], from: usize, to: usize) -> SourceLineExcerpt {
     const GUTTER_WIDTH: usize = 8;
     const COLUMNS_BEFORE_SPAN: usize = 30;
-    let room = WIDTH - GUTTER_WIDTH - 2;
+    let room = EXCERPT_WIDTH_COLUMNS - GUTTER_WIDTH - 2;
     let width = |cell: &(usize, String)| cell.1.chars().count();
     let first_marked = chars_by_offset.partition_point(|cell| cell.0 < from);
     let whole: usize = chars_by_offset.iter().map(width).sum();
@@ -196,10 +203,10 @@ fn truncate_line_around_range(chars_by_offset: &[(usize, String)], from: usize, 
             before += width(&chars_by_offset[first]);
         }
     }
-    let mut excerpt = SourceLineExcerpt { line: String::new(), indent: 0, marked: 0 };
+    let mut excerpt = SourceLineExcerpt { line: String::new(), underline_start: 0, underline_width: 0 };
     if first > 0 {
         excerpt.line.push('…');
-        excerpt.indent = 1;
+        excerpt.underline_start = 1;
     }
     let mut printed = 0;
     for cell in &chars_by_offset[first..] {
@@ -210,12 +217,12 @@ fn truncate_line_around_range(chars_by_offset: &[(usize, String)], from: usize, 
         printed += width(cell);
         excerpt.line.push_str(&cell.1);
         if cell.0 < from {
-            excerpt.indent += width(cell);
+            excerpt.underline_start += width(cell);
         } else if cell.0 < to {
-            excerpt.marked += width(cell);
+            excerpt.underline_width += width(cell);
         }
     }
-    excerpt.marked = excerpt.marked.max(1);
+    excerpt.underline_width = excerpt.underline_width.max(1);
     excerpt
 }
 
@@ -276,7 +283,7 @@ mod tests {
         let said =
             render_single_problem(&text, |id| Problem::error("E1", "m", Place::At(id, TextSpan::new(at, at + 1))));
         let lines: Vec<&str> = said.lines().collect();
-        assert!(lines.iter().all(|line| line.chars().count() <= WIDTH), "{said}");
+        assert!(lines.iter().all(|line| line.chars().count() <= EXCERPT_WIDTH_COLUMNS), "{said}");
         let column = lines[2].chars().position(|c| c == '^').expect("a caret");
         assert_eq!(lines[1].chars().nth(column), Some('b'), "{said}");
     }
@@ -299,7 +306,7 @@ mod tests {
         let place = Place::At(sources.add("plan.toml", "a = 1"), TextSpan::new(0, 1));
         problems.report(Problem::error("E1", words.trim(), place).help(words.trim()));
         let said = render_wrapped(&sources, &problems);
-        assert!(said.lines().all(|line| line.chars().count() <= WIDTH), "{said}");
+        assert!(said.lines().all(|line| line.chars().count() <= EXCERPT_WIDTH_COLUMNS), "{said}");
         assert_eq!(said.matches("word").count(), 120);
         let first = render(&sources, &problems).lines().next().map(str::len);
         assert!(first.is_some_and(|first| first > 300), "the message is one line where no terminal is");

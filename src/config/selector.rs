@@ -3,9 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-/// The label that holds a node's host name.
 pub(crate) const HOSTNAME_LABEL: &str = "kubernetes.io/hostname";
-/// The label that holds a node's availability zone.
 pub(crate) const ZONE_LABEL: &str = "topology.kubernetes.io/zone";
 /// The field that holds a node's name. Selectors treat it as a label.
 pub(crate) const NODE_NAME_FIELD: &str = "metadata.name";
@@ -13,13 +11,13 @@ pub(crate) const NODE_NAME_FIELD: &str = "metadata.name";
 /// A label selector: a list of requirements that a set of labels must all meet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Selector {
-    pub(crate) rules: Vec<Requirement>,
+    pub(crate) requirements: Vec<LabelRequirement>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Requirement {
+pub(crate) struct LabelRequirement {
     pub(crate) key: String,
-    pub(crate) test: Operator,
+    pub(crate) operator: Operator,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,48 +25,48 @@ pub(crate) enum Operator {
     In(Vec<String>),
     NotIn(Vec<String>),
     Exists,
-    Missing,
-    Above(i64),
-    Below(i64),
+    DoesNotExist,
+    GreaterThan(i64),
+    LessThan(i64),
 }
 
 impl Selector {
     /// Removes the requirements on label keys for which `is_ignored_key` returns `true`.
     pub(crate) fn without_keys(mut self, is_ignored_key: impl Fn(&str) -> bool) -> Selector {
-        self.rules.retain(|rule| !is_ignored_key(&rule.key));
+        self.requirements.retain(|rule| !is_ignored_key(&rule.key));
         self
     }
 
     /// Returns whether the selector has no requirements, and so matches everything.
     pub(crate) fn is_empty(&self) -> bool {
-        self.rules.is_empty()
+        self.requirements.is_empty()
     }
 
     /// Returns the label keys that the selector tests.
     pub(crate) fn keys(&self) -> impl Iterator<Item = &str> {
-        self.rules.iter().map(|rule| rule.key.as_str())
+        self.requirements.iter().map(|rule| rule.key.as_str())
     }
 
     /// Returns the label values listed in `=` and `in` requirements.
     pub(crate) fn values(&self) -> impl Iterator<Item = &str> {
-        self.rules
+        self.requirements
             .iter()
-            .flat_map(|rule| if let Operator::In(values) = &rule.test { values.as_slice() } else { &[] })
+            .flat_map(|rule| if let Operator::In(values) = &rule.operator { values.as_slice() } else { &[] })
             .map(String::as_str)
     }
 
     /// Returns whether the labels match the selector.
     pub fn fits(&self, labels: &[(&str, &str)]) -> bool {
-        self.rules.iter().all(|rule| {
+        self.requirements.iter().all(|rule| {
             let value = labels.iter().find(|(key, _)| *key == rule.key).map(|(_, value)| *value);
             let number = || value.and_then(|value| value.parse::<i64>().ok());
-            match &rule.test {
+            match &rule.operator {
                 Operator::In(values) => value.is_some_and(|value| values.iter().any(|wanted| wanted == value)),
                 Operator::NotIn(values) => value.is_none_or(|value| values.iter().all(|other| other != value)),
                 Operator::Exists => value.is_some(),
-                Operator::Missing => value.is_none(),
-                Operator::Above(bound) => number().is_some_and(|number| number > *bound),
-                Operator::Below(bound) => number().is_some_and(|number| number < *bound),
+                Operator::DoesNotExist => value.is_none(),
+                Operator::GreaterThan(bound) => number().is_some_and(|number| number > *bound),
+                Operator::LessThan(bound) => number().is_some_and(|number| number < *bound),
             }
         })
     }
@@ -92,29 +90,29 @@ impl FromStr for Selector {
             })?);
             rest = rest[end..].trim_start_matches(',').trim_start();
         }
-        Ok(Selector { rules })
+        Ok(Selector { requirements: rules })
     }
 }
 
 impl fmt::Display for Selector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (index, Requirement { key, test }) in self.rules.iter().enumerate() {
+        for (index, LabelRequirement { key, operator: test }) in self.requirements.iter().enumerate() {
             f.write_str(if index == 0 { "" } else { "," })?;
             match test {
                 Operator::In(values) if values.len() == 1 => write!(f, "{key}={}", values[0]),
                 Operator::In(values) => write!(f, "{key} in ({})", values.join(",")),
                 Operator::NotIn(values) => write!(f, "{key} notin ({})", values.join(",")),
                 Operator::Exists => write!(f, "{key}"),
-                Operator::Missing => write!(f, "!{key}"),
-                Operator::Above(bound) => write!(f, "{key}>{bound}"),
-                Operator::Below(bound) => write!(f, "{key}<{bound}"),
+                Operator::DoesNotExist => write!(f, "!{key}"),
+                Operator::GreaterThan(bound) => write!(f, "{key}>{bound}"),
+                Operator::LessThan(bound) => write!(f, "{key}<{bound}"),
             }?;
         }
         Ok(())
     }
 }
 
-fn parse_requirement(text: &str) -> Option<Requirement> {
+fn parse_requirement(text: &str) -> Option<LabelRequirement> {
     let list = |text: &str| {
         let inside = text.trim().strip_prefix('(')?.strip_suffix(')')?;
         Some(inside.split(',').map(|value| value.trim().to_owned()).collect::<Vec<_>>())
@@ -129,17 +127,17 @@ fn parse_requirement(text: &str) -> Option<Requirement> {
     } else if let Some((key, value)) = text.split_once("==").or_else(|| text.split_once('=')) {
         (key, Operator::In(one(value)))
     } else if let Some((key, bound)) = text.split_once('>') {
-        (key, Operator::Above(bound.trim().parse().ok()?))
+        (key, Operator::GreaterThan(bound.trim().parse().ok()?))
     } else if let Some((key, bound)) = text.split_once('<') {
-        (key, Operator::Below(bound.trim().parse().ok()?))
+        (key, Operator::LessThan(bound.trim().parse().ok()?))
     } else if let Some(key) = text.strip_prefix('!') {
-        (key, Operator::Missing)
+        (key, Operator::DoesNotExist)
     } else {
         (text, Operator::Exists)
     };
     let key = key.trim();
     let sound = !key.is_empty() && key.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_' | '/'));
-    sound.then(|| Requirement { key: key.to_owned(), test })
+    sound.then(|| LabelRequirement { key: key.to_owned(), operator: test })
 }
 
 #[cfg(test)]

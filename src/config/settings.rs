@@ -90,7 +90,6 @@ pub enum Kind {
     Dist,
 }
 
-/// The parsed value of a setting.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum ParsedValue {
     Duration(Span),
@@ -172,14 +171,13 @@ pub struct Values {
     fields: Vec<SettingValue>,
 }
 
-/// The value of one setting.
 #[derive(Clone, Debug)]
 pub(super) struct SettingValue {
-    read: ParsedValue,
+    parsed: ParsedValue,
     /// The value formatted as TOML.
     pub(super) text: String,
     /// The value's location in the scenario. `None` if the default is used.
-    pub(super) given: Option<Place>,
+    pub(super) location: Option<Place>,
 }
 
 /// Reads all of the entry's settings from the table. Absent and invalid ones get their defaults. The caller must read
@@ -192,7 +190,9 @@ impl Setting {
     fn read_value_or_default(&self, reader: &mut Reader<'_>) -> SettingValue {
         let item = reader.optional(self.key);
         match (self.kind.parse_value(&item), item.value()) {
-            (Some(read), Some(value)) => SettingValue { read, text: printed_value(value), given: Some(value.place) },
+            (Some(read), Some(value)) => {
+                SettingValue { parsed: read, text: printed_value(value), location: Some(value.place) }
+            }
             (Some(_) | None, _) => self.default_setting_value(),
         }
     }
@@ -212,9 +212,9 @@ impl Setting {
         reader.abandon();
         debug_assert!(read.is_some(), "the default of setting `{}` is invalid: {:?}", self.key, problems.sorted());
         SettingValue {
-            read: read.unwrap_or_else(|| self.kind.fallback_value()),
+            parsed: read.unwrap_or_else(|| self.kind.fallback_value()),
             text: self.default.to_owned(),
-            given: None,
+            location: None,
         }
     }
 }
@@ -270,7 +270,7 @@ macro_rules! lookups {
         /// # Panics
         /// In debug builds, if the entry declares no such setting of this kind.
         pub fn $name(&self, key: &str) -> $out {
-            if let Some(ParsedValue::$kind($value)) = self.setting_value(key).map(|field| &field.read) {
+            if let Some(ParsedValue::$kind($value)) = self.setting_value(key).map(|field| &field.parsed) {
                 return $give;
             }
             debug_assert!(false, "`{}` declares no setting `{key}` of the requested type", self.entry.name);
@@ -320,7 +320,7 @@ impl Values {
     /// same entry.
     pub(crate) fn with_unset_values_from(&self, base: &Values) -> Values {
         let fields =
-            self.fields.iter().zip(&base.fields).map(|(own, base)| if own.given.is_some() { own } else { base });
+            self.fields.iter().zip(&base.fields).map(|(own, base)| if own.location.is_some() { own } else { base });
         Values { entry: self.entry, fields: fields.cloned().collect() }
     }
 
@@ -331,13 +331,13 @@ impl Values {
 
     /// Returns the location at which the scenario sets `key`, or `None` if the default is used.
     pub fn given(&self, key: &str) -> Option<Place> {
-        self.setting_value(key).and_then(|field| field.given)
+        self.setting_value(key).and_then(|field| field.location)
     }
 
     /// Returns the explicitly set keys, each with its value as TOML.
     pub fn changed(&self) -> impl Iterator<Item = (&'static str, &str)> {
         self.settings_with_values()
-            .filter(|(_, field)| field.given.is_some())
+            .filter(|(_, field)| field.location.is_some())
             .map(|(setting, field)| (setting.key, field.text.as_str()))
     }
 

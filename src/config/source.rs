@@ -152,7 +152,7 @@ fn read_file_with_size_limit(path: &Path) -> Result<Vec<u8>, String> {
     // Limit the number of bytes read, whatever size the metadata gave: the file may have grown, or may report a size of
     // zero, as in /proc.
     File::open(path).map_err(because)?.take(MAX_BYTES + 1).read_to_end(&mut bytes).map_err(because)?;
-    // `add_bytes` rejects the result if it exceeds the limit.
+    // The size limit is not checked here: `add_bytes` rejects contents that exceed it.
     Ok(bytes)
 }
 

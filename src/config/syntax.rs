@@ -10,13 +10,13 @@ use super::nesting;
 use super::source::{SourceId, floor_char_boundary};
 use super::table::location_in_source;
 use super::value::truncate_with_ellipsis;
-use crate::base::ColdSort;
+use crate::base::DynSort;
 
 /// Maximum number of duplicate keys whose first definition is located. Each one costs another parse.
-const MAX_TRACED_DUPLICATES: usize = 16;
+const MAX_DUPLICATE_KEYS_TO_LOCATE: usize = 16;
 
 /// In texts larger than this many bytes, only one duplicate key has its first definition located.
-const MAX_TRACED_BYTES: usize = 64 << 10;
+const MAX_BYTES_TO_LOCATE_ALL_DUPLICATES: usize = 64 << 10;
 
 /// Maximum number of lines with a key but no value that error recovery skips.
 const MAX_VALUELESS_KEYS: usize = 64;
@@ -33,7 +33,7 @@ const MAX_ERRORS: usize = 10_000;
 /// The syntax errors of one TOML text, sorted by position.
 pub(super) struct SyntaxErrors {
     errors: Vec<SyntaxError>,
-    left_out: usize,
+    omitted_count: usize,
 }
 
 struct SyntaxError {
@@ -43,7 +43,7 @@ struct SyntaxError {
     label: Option<(Range<usize>, &'static str)>,
     code: &'static str,
     /// Whether the error breaks the structure, so that later keys may be lost or in the wrong table.
-    damage: bool,
+    breaks_structure: bool,
     /// The zero-based line number.
     line: usize,
 }
@@ -52,19 +52,19 @@ impl SyntaxErrors {
     pub(super) fn from_parser_errors(text: &str, errors: &[Error]) -> SyntaxErrors {
         let start = |error: &Error| error.span().map_or(text.len(), |span| span.start);
         let mut first: Vec<&Error> = errors.iter().collect();
-        first.cold_sort_by_key(|error| start(error));
+        first.dyn_sort_by_key(|error| start(error));
         first.truncate(MAX_ERRORS);
         let open = nesting::enclosing_bracket_offsets(text, first.iter().map(|error| start(error)));
         let mut found: Vec<SyntaxError> =
             first.iter().zip(open).map(|(error, open)| SyntaxError::from_parser_error(text, error, open)).collect();
-        found.cold_sort_by_key(|error| (error.range.start, error.range.end));
+        found.dyn_sort_by_key(|error| (error.range.start, error.range.end));
         let (mut line, mut counted) = (0, 0);
         for error in &mut found {
             line += text[counted..error.range.start].matches('\n').count();
             counted = error.range.start;
             error.line = line;
         }
-        let mut traces = if text.len() > MAX_TRACED_BYTES { 1 } else { MAX_TRACED_DUPLICATES };
+        let mut traces = if text.len() > MAX_BYTES_TO_LOCATE_ALL_DUPLICATES { 1 } else { MAX_DUPLICATE_KEYS_TO_LOCATE };
         for error in found.iter_mut().filter(|error| error.code == code::DUPLICATE) {
             if traces == 0 {
                 break;
@@ -72,7 +72,7 @@ impl SyntaxErrors {
             traces -= 1;
             error.label_original_of_duplicate_key(text);
         }
-        SyntaxErrors { left_out: errors.len() - found.len(), errors: found }
+        SyntaxErrors { omitted_count: errors.len() - found.len(), errors: found }
     }
 
     /// Returns whether an error overlaps or adjoins `range`, which makes the value parsed there unreliable.
@@ -87,20 +87,20 @@ impl SyntaxErrors {
     pub(super) fn has_structural_error_in(&self, range: &Range<usize>) -> bool {
         let next = self.errors.partition_point(|error| error.range.start < range.start);
         let within = self.errors[next..].iter().take_while(|error| error.range.start < range.end);
-        within.take(MAX_ERRORS_PER_ARRAY).any(|error| error.damage)
+        within.take(MAX_ERRORS_PER_ARRAY).any(|error| error.breaks_structure)
     }
 
     /// Reports the syntax errors, except those that are consequences of earlier ones.
     pub(super) fn report_root_causes(&self, id: SourceId, offset: isize, problems: &Diagnostics) {
         // An unclosed bracket causes all errors between it and the point where the parser gave up.
-        let unclosed = self.errors.iter().filter(|error| error.label.is_some() && error.damage);
+        let unclosed = self.errors.iter().filter(|error| error.label.is_some() && error.breaks_structure);
         let swallowed: Vec<(Range<usize>, usize)> = unclosed
             .filter_map(|error| error.label.as_ref().map(|(gave_up, _)| (error.range.clone(), gave_up.end)))
             .collect();
-        problems.add_to_omitted_count(self.left_out);
+        problems.add_to_omitted_count(self.omitted_count);
         let mut last: Option<&SyntaxError> = None;
         for error in &self.errors {
-            if error.damage {
+            if error.breaks_structure {
                 problems.record_broken_syntax_from(id, error.range.start.saturating_add_signed(offset));
             }
             let start = error.range.start;
@@ -134,7 +134,7 @@ impl SyntaxError {
             help: None,
             label: None,
             code: code::SYNTAX,
-            damage: true,
+            breaks_structure: true,
             line: 0,
         };
         found.clarify_message(text, open_bracket_offset);
@@ -147,7 +147,7 @@ impl SyntaxError {
         let line = last_line(&text[..self.range.start]);
         let near = written.chars().chain(text[self.range.start..].chars().next());
         if let Some(space) = near.into_iter().find(|c| c.is_whitespace() && !c.is_ascii()) {
-            self.damage = !self.message.starts_with("string values must be quoted");
+            self.breaks_structure = !self.message.starts_with("string values must be quoted");
             self.message = format!("non-ASCII space (U+{:04X}) is not allowed in TOML", space as u32);
             self.help = Some(
                 "replace the non-ASCII space with a plain one; it may have been pasted from a web page or document"
@@ -157,18 +157,18 @@ impl SyntaxError {
             self.message = "a Markdown code fence is not valid TOML".to_owned();
             self.help = Some("remove the Markdown code fences and keep only the TOML between them".to_owned());
         } else if self.message.starts_with("string values must be quoted") {
-            self.damage = false;
+            self.breaks_structure = false;
             if written.is_empty() {
                 self.message = "a value is missing".to_owned();
             } else {
                 self.clarify_unquoted_value_error(written);
             }
         } else if self.message.starts_with("duplicate key") {
-            self.damage = false;
+            self.breaks_structure = false;
             self.code = code::DUPLICATE;
             self.message = format!("duplicate key `{}`", truncate_with_ellipsis(written));
         } else if self.message.starts_with("cannot extend value of type") {
-            self.damage = false;
+            self.breaks_structure = false;
             self.code = code::DUPLICATE;
             let kind = self.message.split(' ').nth(5).unwrap_or("another type");
             self.message = format!(
@@ -177,10 +177,10 @@ impl SyntaxError {
             );
         } else if self.message.starts_with("invalid ") && is_bare_word(written) {
             // The parser guesses the type from the first letter, so it takes `three` for `true` and `none` for `nan`.
-            self.damage = false;
+            self.breaks_structure = false;
             self.clarify_unquoted_value_error(written);
         } else if self.message.starts_with("invalid float") || self.message.starts_with("invalid integer") {
-            self.damage = false;
+            self.breaks_structure = false;
             self.help = Some("put strings, including versions, in quotes: \"1.14.10\"".to_owned());
         } else if self.message.starts_with("unclosed array") || self.message.starts_with("unclosed inline table") {
             if let Some(open_bracket_offset) = open_bracket_offset {
@@ -231,15 +231,15 @@ impl SyntaxError {
     /// Sets the message for an error inside a string, or for a missing value that the parser reports as a bad string.
     fn clarify_string_error(&mut self, text: &str) {
         let (before, rest) = text.split_at(self.range.start);
-        self.damage = self.message.starts_with("invalid multi-line");
+        self.breaks_structure = self.message.starts_with("invalid multi-line");
         let stray = rest.chars().next().is_some_and(|c| c.is_control() && c != '\n' && c != '\r');
         let mark = self.message.split_once("string, expected ").map_or("", |(_, mark)| mark.trim_matches('`'));
         if stray {
             self.message = "control character in a string".to_owned();
             self.help = Some("write the control character as an escape sequence, such as \"\\u001b\"".to_owned());
         } else if !matches!(mark, "\"" | "'") {
-            // The TOML parser's own message for this string error is clear enough.
-        } else if self.damage {
+            // Not a missing closing quote: keep the TOML parser's own error message.
+        } else if self.breaks_structure {
             self.message = format!("unterminated string: the closing `{}` is missing", mark.repeat(3));
         } else if last_line(before).contains(mark) {
             self.message = format!("unterminated string: the closing `{mark}` is missing");
@@ -251,7 +251,8 @@ impl SyntaxError {
     /// Returns whether the later error `other` is probably caused by this one. After a structural error, the parser
     /// keeps guessing until the end of the line.
     fn is_likely_cause_of(&self, other: &SyntaxError) -> bool {
-        let guessed = self.line == other.line && other.code == code::SYNTAX && (self.damage || other.damage);
+        let guessed =
+            self.line == other.line && other.code == code::SYNTAX && (self.breaks_structure || other.breaks_structure);
         guessed || (self.range == other.range && self.message == other.message)
     }
 

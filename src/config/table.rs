@@ -32,7 +32,7 @@ pub fn parse(sources: &Sources, id: SourceId, problems: &Diagnostics) -> Table {
     };
     let syntax = SyntaxErrors::from_parser_errors(text, &errors);
     syntax.report_root_causes(id, 0, problems);
-    let mut convert = TomlConverter { id, offset: 0, text, syntax, problems, left: MAX_VALUES };
+    let mut convert = TomlConverter { id, offset: 0, text, syntax, problems, values_remaining: MAX_VALUES };
     let mut table = convert.convert_table(parsed.into_inner(), empty.place, 1);
     table.place = empty.place;
     table
@@ -55,7 +55,7 @@ pub(super) fn parse_value(sources: &Sources, id: SourceId, offset: usize, proble
         syntax.report_root_causes(id, shift, problems);
         return None;
     }
-    let mut convert = TomlConverter { id, offset: shift, text: &line, syntax, problems, left: MAX_VALUES };
+    let mut convert = TomlConverter { id, offset: shift, text: &line, syntax, problems, values_remaining: MAX_VALUES };
     let mut table = convert.convert_table(parsed.into_inner(), Place::Nowhere, 1);
     let (_, value) = table.entries.pop()?;
     if !table.entries.is_empty() {
@@ -89,7 +89,7 @@ struct TomlConverter<'a> {
     text: &'a str,
     syntax: SyntaxErrors,
     problems: &'a Diagnostics,
-    left: usize,
+    values_remaining: usize,
 }
 
 impl TomlConverter<'_> {
@@ -122,11 +122,11 @@ impl TomlConverter<'_> {
     fn convert_value(&mut self, parsed: Spanned<DeValue<'_>>, depth: usize) -> Value {
         let range = parsed.span();
         let place = self.location(range.clone());
-        if self.left == 0 {
+        if self.values_remaining == 0 {
             return Value { kind: ValueKind::Invalid, place };
         }
-        self.left -= 1;
-        let kind = if self.left == 0 {
+        self.values_remaining -= 1;
+        let kind = if self.values_remaining == 0 {
             self.problems.record_broken_syntax_from(self.id, 0);
             self.report_invalid(
                 code::TOO_MUCH,
@@ -134,7 +134,8 @@ impl TomlConverter<'_> {
                 place,
             )
         } else if depth > 2 * nesting::MAX_DEPTH {
-            // Guards against stack overflow if error recovery nests more deeply than the initial scan counted.
+            // Stop recursing to avoid a stack overflow: the parser's error recovery can nest more deeply than the
+            // initial depth scan counted.
             self.problems.record_broken_syntax_from(self.id, 0);
             self.report_invalid(
                 code::TOO_MUCH,

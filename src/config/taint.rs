@@ -4,7 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 /// The effects that a taint can have. Source: kubernetes `core/v1`, `TaintEffect`.
-const EFFECTS: [&str; 3] = ["NoSchedule", "NoExecute", "PreferNoSchedule"];
+const TAINT_EFFECTS: [&str; 3] = ["NoSchedule", "NoExecute", "PreferNoSchedule"];
 
 /// The key of the taint that kubeadm and kOps put on control-plane nodes.
 pub(crate) const CONTROL_PLANE_TAINT_KEY: &str = "node-role.kubernetes.io/control-plane";
@@ -55,8 +55,8 @@ impl FromStr for Toleration {
         if key.is_empty() {
             return Err(format!("`{text}` has no taint key; write `key=value:NoSchedule`"));
         }
-        if let Some(effect) = effect.filter(|effect| !EFFECTS.contains(effect)) {
-            return Err(format!("`{effect}` is not a taint effect; use one of {}", EFFECTS.join(", ")));
+        if let Some(effect) = effect.filter(|effect| !TAINT_EFFECTS.contains(effect)) {
+            return Err(format!("`{effect}` is not a taint effect; use one of {}", TAINT_EFFECTS.join(", ")));
         }
         let key = (key != "*").then(|| key.to_owned());
         Ok(Toleration { key, value: value.map(str::to_owned), effect: effect.map(str::to_owned) })

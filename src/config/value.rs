@@ -1,7 +1,7 @@
 //! The parsed TOML tree, with a source location for every key and value.
 
 use super::diagnostic::Place;
-use crate::base::ColdSort;
+use crate::base::DynSort;
 
 /// A table key and its source location.
 #[derive(Clone, Debug, PartialEq)]
@@ -69,8 +69,8 @@ impl Value {
 
 /// Truncates the text to 40 characters, adding an ellipsis if it was longer.
 pub(super) fn truncate_with_ellipsis(text: &str) -> String {
-    const MAX_CHARS: usize = 40;
-    match text.char_indices().nth(MAX_CHARS) {
+    const MAX_CHARS_BEFORE_ELLIPSIS: usize = 40;
+    match text.char_indices().nth(MAX_CHARS_BEFORE_ELLIPSIS) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text.to_owned(),
     }
@@ -117,7 +117,7 @@ impl Table {
 // The parser's depth limit bounds the recursion.
 fn hash_table(hasher: &mut blake3::Hasher, table: &Table) {
     let mut entries: Vec<&(Key, Value)> = table.entries.iter().collect();
-    entries.cold_sort_by(|(a, _), (b, _)| a.name.cmp(&b.name));
+    entries.dyn_sort_by(|(a, _), (b, _)| a.name.cmp(&b.name));
     hasher.update(b"t").update(&(entries.len() as u64).to_le_bytes());
     for (key, value) in entries {
         hash_text(hasher, &key.name);

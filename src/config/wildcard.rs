@@ -33,7 +33,8 @@ pub(super) fn expand_wildcard_path(path: &[PathSegment], root: &Table) -> Result
 }
 
 fn matching_table_entries<'t>(segment: &PathSegment, table: &'t Table) -> Vec<(PathSegment, &'t Value)> {
-    let matching = table.entries.iter().filter(|(key, _)| !segment.is_index && matches(&segment.key.name, &key.name));
+    let matching =
+        table.entries.iter().filter(|(key, _)| !segment.is_index && matches_wildcard(&segment.key.name, &key.name));
     matching.map(|(key, value)| (segment_for_wildcard_match(segment, key.name.clone(), false), value)).collect()
 }
 
@@ -44,7 +45,7 @@ fn matching_children<'t>(segment: &PathSegment, parent: &'t Value) -> Vec<(PathS
     let ValueKind::Array(items) = &parent.kind else { return Vec::new() };
     let is_selected = |(index, item): &(usize, &Value)| match segment.is_index {
         true => segment.key.name.parse() == Ok(*index),
-        false => matches(&segment.key.name, name_key_of_table(item).unwrap_or_default()),
+        false => matches_wildcard(&segment.key.name, name_key_of_table(item).unwrap_or_default()),
     };
     let selected = items.iter().enumerate().filter(is_selected);
     selected.map(|(index, item)| (segment_for_wildcard_match(segment, index.to_string(), true), item)).collect()
@@ -55,7 +56,7 @@ fn segment_for_wildcard_match(pattern: &PathSegment, name: String, is_index: boo
 }
 
 /// Whether `name` matches `pattern`, in which each `*` stands for any characters, including none.
-fn matches(pattern: &str, name: &str) -> bool {
+fn matches_wildcard(pattern: &str, name: &str) -> bool {
     let Some((prefix, others)) = pattern.split_once(WILDCARD) else { return pattern == name };
     let (middle, suffix) = others.rsplit_once(WILDCARD).unwrap_or(("", others));
     let inner = name.strip_prefix(prefix).and_then(|rest| rest.strip_suffix(suffix));
@@ -70,10 +71,10 @@ mod tests {
     #[test]
     fn a_wildcard_matches_any_characters() {
         for (pattern, name) in [("*", ""), ("*", "web"), ("w*", "w"), ("*b", "web"), ("a*b*c", "axbxbc"), ("**", "a")] {
-            assert!(matches(pattern, name), "{pattern} {name}");
+            assert!(matches_wildcard(pattern, name), "{pattern} {name}");
         }
         for (pattern, name) in [("web", "webs"), ("w*", "aw"), ("ab*ba", "aba"), ("a*b*c*d", "acbd")] {
-            assert!(!matches(pattern, name), "{pattern} {name}");
+            assert!(!matches_wildcard(pattern, name), "{pattern} {name}");
         }
     }
 }

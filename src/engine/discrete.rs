@@ -141,7 +141,7 @@ impl Draw {
         if taken <= URN_MAX_DRAWS {
             self.hypergeometric_by_urn_draws(total, marked, taken)
         } else {
-            self.hypergeometric_by_hrua(total, marked, taken)
+            self.hypergeometric_by_ratio_of_uniforms(total, marked, taken)
         }
     }
 
@@ -155,20 +155,20 @@ impl Draw {
         successes - left
     }
 
-    /// Samples a hypergeometric distribution with the HRUA* algorithm. Requires `taken <= marked <= total / 2`. E.
-    /// Stadlober, "The ratio of uniforms approach for generating discrete random variates", Journal of Computational
-    /// and Applied Mathematics 31, 1990.
-    fn hypergeometric_by_hrua(&mut self, population: u64, successes: u64, sample_size: u64) -> u64 {
-        /// The HRUA* constant `2 * sqrt(2 / e)`.
-        const HRUA_SCALE: f64 = 1.715_527_769_921_413_5;
-        /// The HRUA* constant `3 - 2 * sqrt(3 / e)`.
-        const HRUA_OFFSET: f64 = 0.898_916_162_058_898_8;
+    /// Samples a hypergeometric distribution with the HRUA* algorithm. Requires `sample_size <= successes <= population
+    /// / 2`. E. Stadlober, "The ratio of uniforms approach for generating discrete random variates", Journal of
+    /// Computational and Applied Mathematics 31, 1990.
+    fn hypergeometric_by_ratio_of_uniforms(&mut self, population: u64, successes: u64, sample_size: u64) -> u64 {
+        /// The constant `2 * sqrt(2 / e)` of HRUA*, the ratio-of-uniforms hypergeometric sampler.
+        const RATIO_OF_UNIFORMS_SCALE: f64 = 1.715_527_769_921_413_5;
+        /// The constant `3 - 2 * sqrt(3 / e)` of HRUA*, the ratio-of-uniforms hypergeometric sampler.
+        const RATIO_OF_UNIFORMS_OFFSET: f64 = 0.898_916_162_058_898_8;
         let (all, good, sample) = (population as f64, successes as f64, sample_size as f64);
         let share = good / all;
         let variance = (all - sample) * sample * share * (1.0 - share) / (all - 1.0);
         let centre = sample * share + 0.5;
         let deviation = libm::sqrt(variance + 0.5);
-        let width = HRUA_SCALE * deviation + HRUA_OFFSET;
+        let width = RATIO_OF_UNIFORMS_SCALE * deviation + RATIO_OF_UNIFORMS_OFFSET;
         let mode = libm::floor((sample + 1.0) * ((good + 1.0) / (all + 2.0)));
         let at_mode = log_pmf::ln_hypergeometric_pmf(mode, all, good, sample);
         // The probability beyond 16 standard deviations is below floating-point precision.
@@ -307,7 +307,7 @@ mod tests {
 
     #[test]
     fn samples_with_huge_means_are_approximately_normal() {
-        // At these sizes the skewness is 1e-6, far too small to detect with 40,000 samples.
+        // With means this large, the distributions' skewness is 1e-6, far too small to detect with 40,000 samples.
         type ZScoreSampler = fn(&mut Draw) -> f64;
         let poisson = |d: &mut Draw| (d.poisson(1e12) as f64 - 1e12) / 1e6;
         let binomial = |d: &mut Draw| (d.binomial(4_000_000_000_000, 0.5) as f64 - 2e12) / 1e6;

@@ -6,7 +6,7 @@ use super::{Draw, normal};
 use crate::base::{Ratio, Span};
 
 /// The 99th percentile of the standard normal distribution. Converts a log-normal's median and p99 into its sigma.
-const NORMAL_P99: f64 = 2.326_347_874_040_840_8;
+const STANDARD_NORMAL_P99: f64 = 2.326_347_874_040_840_8;
 /// Nanoseconds per microsecond. Durations computed in floating point are rounded to this resolution.
 const NANOS_PER_MICRO: u64 = 1_000;
 
@@ -57,12 +57,12 @@ impl Dist {
         if let Dist::Uniform { low, high } = *self {
             low + draw.span_below(high - low)
         } else {
-            self.sample_any_kind_out_of_line(draw)
+            self.sample_without_inlining(draw)
         }
     }
 
     #[inline(never)]
-    fn sample_any_kind_out_of_line(&self, draw: &mut Draw) -> Span {
+    fn sample_without_inlining(&self, draw: &mut Draw) -> Span {
         match *self {
             Dist::Fixed(span) => span,
             Dist::Uniform { low, high } => low + draw.span_below(high - low),
@@ -143,7 +143,6 @@ impl From<Dist> for PrecomputedDist {
 }
 
 impl PrecomputedDist {
-    /// Samples a duration from the distribution.
     #[inline]
     pub(crate) fn sample(&self, draw: &mut Draw) -> Span {
         match self.dist {
@@ -234,7 +233,7 @@ fn log_normal_sigma(median: Span, p99: Span) -> f64 {
     if p99 <= median || median.is_zero() {
         return 0.0;
     }
-    libm::log(p99.as_nanos() as f64 / median.as_nanos() as f64) / NORMAL_P99
+    libm::log(p99.as_nanos() as f64 / median.as_nanos() as f64) / STANDARD_NORMAL_P99
 }
 
 /// Returns the value at which a Weibull distribution's cumulative hazard function equals `hazard`.
@@ -276,10 +275,10 @@ mod tests {
     use crate::base::Name;
     use crate::engine::Draws;
 
-    const EXPONENTIAL: Dist = Dist::Exponential { base: Span::secs(1), mean: Span::secs(2) };
-    const LOG_NORMAL: Dist = Dist::LogNormal { median: Span::secs(30), p99: Span::secs(60) };
-    const WEIBULL: Dist = Dist::Weibull { scale: Span::secs(10), shape_milli: 1500 };
-    const UNIFORM: Dist = Dist::Uniform { low: Span::secs(1), high: Span::secs(3) };
+    const EXPONENTIAL_TEST_DIST: Dist = Dist::Exponential { base: Span::secs(1), mean: Span::secs(2) };
+    const LOG_NORMAL_TEST_DIST: Dist = Dist::LogNormal { median: Span::secs(30), p99: Span::secs(60) };
+    const WEIBULL_TEST_DIST: Dist = Dist::Weibull { scale: Span::secs(10), shape_milli: 1500 };
+    const UNIFORM_TEST_DIST: Dist = Dist::Uniform { low: Span::secs(1), high: Span::secs(3) };
 
     fn draw_samples(dist: Dist, count: u64) -> Vec<Span> {
         let draws = Draws::new(2026, 4);
@@ -290,21 +289,21 @@ mod tests {
     fn samples_match_pinned_values() {
         let micros = |dist| draw_samples(dist, 4).iter().map(|span| span.as_nanos()).collect::<Vec<_>>();
         assert_eq!(micros(Dist::Fixed(Span::secs(40))), [40_000_000_000; 4]);
-        assert_eq!(micros(UNIFORM), [1_008_595_376, 2_358_283_731, 1_182_501_611, 1_735_519_449]);
-        assert_eq!(micros(EXPONENTIAL), [11_899_356_000, 1_773_850_000, 5_788_287_000, 3_000_651_000]);
-        assert_eq!(micros(LOG_NORMAL), [13_711_685_000, 34_461_268_000, 20_165_956_000, 27_127_564_000]);
-        assert_eq!(micros(WEIBULL), [30_968_053_000, 5_309_880_000, 17_896_445_000, 10_002_170_000]);
+        assert_eq!(micros(UNIFORM_TEST_DIST), [1_008_595_376, 2_358_283_731, 1_182_501_611, 1_735_519_449]);
+        assert_eq!(micros(EXPONENTIAL_TEST_DIST), [11_899_356_000, 1_773_850_000, 5_788_287_000, 3_000_651_000]);
+        assert_eq!(micros(LOG_NORMAL_TEST_DIST), [13_711_685_000, 34_461_268_000, 20_165_956_000, 27_127_564_000]);
+        assert_eq!(micros(WEIBULL_TEST_DIST), [30_968_053_000, 5_309_880_000, 17_896_445_000, 10_002_170_000]);
     }
 
     #[test]
     fn each_quantile_splits_the_samples_in_its_proportion() {
-        const COUNT: u64 = 100_000;
-        for dist in [UNIFORM, EXPONENTIAL, LOG_NORMAL, WEIBULL] {
-            let samples = draw_samples(dist, COUNT);
+        const SAMPLE_COUNT: u64 = 100_000;
+        for dist in [UNIFORM_TEST_DIST, EXPONENTIAL_TEST_DIST, LOG_NORMAL_TEST_DIST, WEIBULL_TEST_DIST] {
+            let samples = draw_samples(dist, SAMPLE_COUNT);
             for ppm in [10_000, 100_000, 250_000, 500_000, 750_000, 900_000, 990_000] {
                 let (share, quantile) = (f64::from(ppm) / 1e6, dist.quantile(Ratio::from_ppm(ppm)));
-                let below = samples.iter().filter(|&&sample| sample <= quantile).count() as f64 / COUNT as f64;
-                let deviation = libm::sqrt(share * (1.0 - share) / COUNT as f64);
+                let below = samples.iter().filter(|&&sample| sample <= quantile).count() as f64 / SAMPLE_COUNT as f64;
+                let deviation = libm::sqrt(share * (1.0 - share) / SAMPLE_COUNT as f64);
                 assert!((below - share).abs() < 4.5 * deviation, "{dist}: {below} below the quantile {share}");
             }
         }
@@ -313,7 +312,7 @@ mod tests {
     #[test]
     fn precomputing_a_distributions_parameters_gives_identical_samples() {
         let same = Dist::LogNormal { median: Span::secs(2), p99: Span::secs(2) };
-        for dist in [UNIFORM, EXPONENTIAL, LOG_NORMAL, WEIBULL, same] {
+        for dist in [UNIFORM_TEST_DIST, EXPONENTIAL_TEST_DIST, LOG_NORMAL_TEST_DIST, WEIBULL_TEST_DIST, same] {
             let draws = Draws::new(1, 1);
             let prepared = PrecomputedDist::from(dist);
             let differs = |i: &u64| {
@@ -326,35 +325,35 @@ mod tests {
 
     #[test]
     fn the_sample_average_matches_the_mean() {
-        const COUNT: u64 = 100_000;
-        for dist in [UNIFORM, EXPONENTIAL, LOG_NORMAL, WEIBULL] {
-            let samples: Vec<f64> = draw_samples(dist, COUNT).iter().map(|span| span.as_secs_f64()).collect();
-            let mean = samples.iter().sum::<f64>() / COUNT as f64;
-            let variance = samples.iter().map(|x| (x - mean) * (x - mean)).sum::<f64>() / COUNT as f64;
+        const SAMPLE_COUNT: u64 = 100_000;
+        for dist in [UNIFORM_TEST_DIST, EXPONENTIAL_TEST_DIST, LOG_NORMAL_TEST_DIST, WEIBULL_TEST_DIST] {
+            let samples: Vec<f64> = draw_samples(dist, SAMPLE_COUNT).iter().map(|span| span.as_secs_f64()).collect();
+            let mean = samples.iter().sum::<f64>() / SAMPLE_COUNT as f64;
+            let variance = samples.iter().map(|x| (x - mean) * (x - mean)).sum::<f64>() / SAMPLE_COUNT as f64;
             let error = mean - dist.mean().as_secs_f64();
-            assert!(error.abs() < 4.5 * libm::sqrt(variance / COUNT as f64), "{dist}: off by {error} s");
+            assert!(error.abs() < 4.5 * libm::sqrt(variance / SAMPLE_COUNT as f64), "{dist}: off by {error} s");
         }
     }
 
     #[test]
     fn a_distribution_reproduces_the_quantiles_that_define_it() {
-        assert_eq!(LOG_NORMAL.median(), Span::secs(30));
-        assert_eq!(LOG_NORMAL.quantile(Ratio::from_ppm(990_000)), Span::secs(60));
-        assert_eq!(EXPONENTIAL.median(), Span::secs(1) + Span::micros(1_386_294));
-        assert_eq!(WEIBULL.quantile(Ratio::from_ppm(632_121)), Span::micros(10_000_008));
-        assert_eq!(UNIFORM.quantile(Ratio::from_ppm(250_000)), Span::millis(1500));
-        assert_eq!(EXPONENTIAL.quantile(Ratio::ZERO), Span::secs(1));
-        assert_eq!(LOG_NORMAL.quantile(Ratio::ZERO), Span::ZERO);
+        assert_eq!(LOG_NORMAL_TEST_DIST.median(), Span::secs(30));
+        assert_eq!(LOG_NORMAL_TEST_DIST.quantile(Ratio::from_ppm(990_000)), Span::secs(60));
+        assert_eq!(EXPONENTIAL_TEST_DIST.median(), Span::secs(1) + Span::micros(1_386_294));
+        assert_eq!(WEIBULL_TEST_DIST.quantile(Ratio::from_ppm(632_121)), Span::micros(10_000_008));
+        assert_eq!(UNIFORM_TEST_DIST.quantile(Ratio::from_ppm(250_000)), Span::millis(1500));
+        assert_eq!(EXPONENTIAL_TEST_DIST.quantile(Ratio::ZERO), Span::secs(1));
+        assert_eq!(LOG_NORMAL_TEST_DIST.quantile(Ratio::ZERO), Span::ZERO);
     }
 
     #[test]
     fn only_bounded_distributions_have_a_largest_value() {
         assert_eq!(Dist::Fixed(Span::secs(4)).max(), Some(Span::secs(4)));
-        assert_eq!(UNIFORM.max(), Some(Span::nanos(2_999_999_999)));
+        assert_eq!(UNIFORM_TEST_DIST.max(), Some(Span::nanos(2_999_999_999)));
         assert_eq!(Dist::Uniform { low: Span::secs(3), high: Span::secs(3) }.max(), Some(Span::secs(3)));
-        assert_eq!([EXPONENTIAL.max(), LOG_NORMAL.max(), WEIBULL.max()], [None; 3]);
-        assert_eq!(EXPONENTIAL.quantile(Ratio::ONE), Span::FOREVER);
-        assert_eq!(UNIFORM.quantile(Ratio::ONE), Span::nanos(2_999_999_999));
+        assert_eq!([EXPONENTIAL_TEST_DIST.max(), LOG_NORMAL_TEST_DIST.max(), WEIBULL_TEST_DIST.max()], [None; 3]);
+        assert_eq!(EXPONENTIAL_TEST_DIST.quantile(Ratio::ONE), Span::FOREVER);
+        assert_eq!(UNIFORM_TEST_DIST.quantile(Ratio::ONE), Span::nanos(2_999_999_999));
     }
 
     #[test]
@@ -380,10 +379,10 @@ mod tests {
     #[test]
     fn a_distribution_prints_in_scenario_syntax() {
         assert_eq!(Dist::Fixed(Span::secs(40)).to_string(), "\"40s\"");
-        assert_eq!(UNIFORM.to_string(), "{ uniform = [\"1s\", \"3s\"] }");
-        assert_eq!(EXPONENTIAL.to_string(), "{ exponential = { base = \"1s\", mean = \"2s\" } }");
-        assert_eq!(LOG_NORMAL.to_string(), "{ lognormal = { median = \"30s\", p99 = \"1m\" } }");
-        assert_eq!(WEIBULL.to_string(), "{ weibull = { scale = \"10s\", shape = 1.500 } }");
+        assert_eq!(UNIFORM_TEST_DIST.to_string(), "{ uniform = [\"1s\", \"3s\"] }");
+        assert_eq!(EXPONENTIAL_TEST_DIST.to_string(), "{ exponential = { base = \"1s\", mean = \"2s\" } }");
+        assert_eq!(LOG_NORMAL_TEST_DIST.to_string(), "{ lognormal = { median = \"30s\", p99 = \"1m\" } }");
+        assert_eq!(WEIBULL_TEST_DIST.to_string(), "{ weibull = { scale = \"10s\", shape = 1.500 } }");
     }
 
     #[test]

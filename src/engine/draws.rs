@@ -16,9 +16,9 @@ use crate::base::{Name, Ratio, Span, name::mix};
 /// Domain separator that keeps these keys distinct from any other use of ChaCha8 with the same seed.
 const DOMAIN_SEPARATOR: &[u8; 24] = b"rollproof draws, keys v1";
 /// The SplitMix64 increment: the fractional part of the golden ratio, in 64 bits.
-const GOLDEN_GAMMA: u64 = 0x9e37_79b9_7f4a_7c15;
+const SPLITMIX64_INCREMENT: u64 = 0x9e37_79b9_7f4a_7c15;
 /// Size of a key in 32-bit words, the unit of ChaCha's stream position.
-const WORDS_PER_KEY: u128 = 4;
+const CHACHA_WORDS_PER_KEY: u128 = 4;
 
 /// The source of all random values for one seed. It holds only keys and no generator state, so results do not depend on
 /// the order of calls.
@@ -55,9 +55,9 @@ pub struct Draw {
     /// The Philox key, until the first value is needed. Many random streams are never read, such as those of a fixed
     /// delay.
     key: Option<u64>,
-    /// The Philox counter while there is a `key`, and then its output.
-    block: [u64; 2],
-    count: u64,
+    /// The Philox input counter while `key` is `Some`; afterwards, the generated random block.
+    counter_or_output: [u64; 2],
+    values_drawn: u64,
 }
 
 impl Draws {
@@ -83,13 +83,13 @@ impl Draws {
             Some(&key) => key,
             None => self.derive_uncached_key(purpose),
         };
-        Draw { key: Some(key[0]), block: [name.0, ordinal ^ key[1]], count: 0 }
+        Draw { key: Some(key[0]), counter_or_output: [name.0, ordinal ^ key[1]], values_drawn: 0 }
     }
 
     #[cold]
     fn derive_uncached_key(&self, purpose_index: u16) -> PhiloxKey {
         let mut stream = key_generator_for_seed(self.seed);
-        stream.set_word_pos(u128::from(purpose_index) * WORDS_PER_KEY);
+        stream.set_word_pos(u128::from(purpose_index) * CHACHA_WORDS_PER_KEY);
         next_philox_key(&mut stream)
     }
 }
@@ -109,20 +109,20 @@ impl Draw {
     /// Returns the next 64 random bits.
     #[inline]
     pub fn bits(&mut self) -> u64 {
-        let count = self.count;
-        self.count += 1;
+        let count = self.values_drawn;
+        self.values_drawn += 1;
         match count {
             0 => self.first_random_u64(),
-            _ => mix(self.block[1].wrapping_add(count.wrapping_mul(GOLDEN_GAMMA))),
+            _ => mix(self.counter_or_output[1].wrapping_add(count.wrapping_mul(SPLITMIX64_INCREMENT))),
         }
     }
 
     #[inline(never)]
     fn first_random_u64(&mut self) -> u64 {
         if let Some(key) = self.key.take() {
-            self.block = philox::random_block(key, self.block);
+            self.counter_or_output = philox::random_block(key, self.counter_or_output);
         }
-        self.block[0]
+        self.counter_or_output[0]
     }
 
     /// Returns a uniformly distributed integer in `0..n`, or 0 if `n` is 0.
@@ -272,24 +272,27 @@ mod tests {
 
     #[test]
     fn random_floats_stay_within_their_bounds() {
-        let mut highest = Draw { key: None, block: [u64::MAX, 0], count: 0 };
-        let mut lowest = Draw { key: None, block: [0, 0], count: 0 };
+        let mut highest = Draw { key: None, counter_or_output: [u64::MAX, 0], values_drawn: 0 };
+        let mut lowest = Draw { key: None, counter_or_output: [0, 0], values_drawn: 0 };
         let (mut highest_open, mut lowest_open) = (highest, lowest);
         assert!(highest.unit() < 1.0 && lowest.unit() == 0.0);
         assert!(highest_open.open_unit() < 1.0 && lowest_open.open_unit() > 0.0);
-        let normals = [u64::MAX, 0].map(|word| Draw { key: None, block: [word, 0], count: 0 }.normal());
+        let normals =
+            [u64::MAX, 0].map(|word| Draw { key: None, counter_or_output: [word, 0], values_drawn: 0 }.normal());
         assert!(normals[0] > 8.0 && normals[0] < 8.3 && normals[1] > -8.3 && normals[1] < -8.0, "{normals:?}");
-        let waits = [u64::MAX, 0].map(|word| Draw { key: None, block: [word, 0], count: 0 }.exponential());
+        let waits =
+            [u64::MAX, 0].map(|word| Draw { key: None, counter_or_output: [word, 0], values_drawn: 0 }.exponential());
         assert!(waits[0] > 0.0 && waits[1] < 37.0, "{waits:?}");
     }
 
     #[test]
     fn normal_and_exponential_samples_have_the_expected_moments() {
-        const COUNT: u64 = 100_000;
+        const SAMPLE_COUNT: u64 = 100_000;
         let draws = Draws::new(5, 2);
         let moments = |f: &dyn Fn(u64) -> f64| {
-            let mean_of = |power: usize| (0..COUNT).map(|i| [f(i); 4][..power].iter().product::<f64>()).sum::<f64>();
-            [1, 2, 3, 4].map(|power| mean_of(power) / COUNT as f64)
+            let mean_of =
+                |power: usize| (0..SAMPLE_COUNT).map(|i| [f(i); 4][..power].iter().product::<f64>()).sum::<f64>();
+            [1, 2, 3, 4].map(|power| mean_of(power) / SAMPLE_COUNT as f64)
         };
         let normal = moments(&|i| draws.at(0, Name(1), i).normal());
         let exponential = moments(&|i| draws.at(1, Name(1), i).exponential());
@@ -406,7 +409,7 @@ mod independence {
 
     #[test]
     fn each_bit_of_a_key_flips_each_bit_of_the_value_half_the_time() {
-        const TRIALS: u64 = 1024;
+        const TRIALS_PER_KEY_BIT: u64 = 1024;
         type KeyedGenerator = fn(u64, u64) -> u64;
         let change: [(&str, KeyedGenerator); 4] = [
             ("ordinal", |i, flip| Draws::new(1, 1).at(0, Name(3), i ^ flip).bits()),
@@ -421,14 +424,14 @@ mod independence {
         for (what, value) in change {
             for bit in 0..64 {
                 let mut flipped = [0_u64; 64];
-                for i in 0..TRIALS {
+                for i in 0..TRIALS_PER_KEY_BIT {
                     let flips = value(i, 0) ^ value(i, 1 << bit);
                     flipped.iter_mut().enumerate().for_each(|(to, n)| *n += flips >> to & 1);
                 }
                 // The tolerance of 104 is 6.5 standard deviations of a binomial(1024, 1/2), because 16,384 cells are
                 // tested.
-                let off = flipped.iter().map(|n| n.abs_diff(TRIALS / 2)).max().unwrap_or(u64::MAX);
-                assert!(off < 104, "bit {bit} of the {what}: {off} of {TRIALS} off the half");
+                let off = flipped.iter().map(|n| n.abs_diff(TRIALS_PER_KEY_BIT / 2)).max().unwrap_or(u64::MAX);
+                assert!(off < 104, "bit {bit} of the {what}: {off} of {TRIALS_PER_KEY_BIT} off the half");
             }
         }
     }

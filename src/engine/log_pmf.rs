@@ -40,7 +40,7 @@ pub fn ln_binomial(k: f64, n: f64, p: f64) -> f64 {
 }
 
 /// Returns `ln P(X = k)`, where X is the number of marked items in a sample of `sample_size` items from a population of
-/// `population`, of which `successes` are marked. All arguments must be integers, with `0 < taken < total`.
+/// `population`, of which `successes` are marked. All arguments must be integers, with `0 < sample_size < population`.
 pub(super) fn ln_hypergeometric_pmf(k: f64, population: f64, successes: f64, sample_size: f64) -> f64 {
     let p = sample_size / population;
     ln_binomial(k, successes, p) + ln_binomial(sample_size - k, population - successes, p)
@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn probabilities_agree_with_the_textbook_forms() {
+    fn log_probabilities_match_the_textbook_formulas() {
         for mean in [0.3, 4.0, 17.5, 90.0] {
             for k in 0..200_u64 {
                 let textbook = k as f64 * libm::log(mean) - mean - ln_factorial(k);

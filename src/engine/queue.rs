@@ -25,17 +25,17 @@ use std::mem;
 use crate::base::Time;
 
 /// Bits of the timestamp that each ladder level covers. A level has one bucket for each value of these bits.
-const DIGIT_BITS: u32 = 6;
+const TIMESTAMP_BITS_PER_LEVEL: u32 = 6;
 /// Number of buckets in each ladder level.
-const BUCKETS_PER_LEVEL: usize = 1 << DIGIT_BITS;
+const BUCKETS_PER_LEVEL: usize = 1 << TIMESTAMP_BITS_PER_LEVEL;
 /// Number of ladder levels needed to cover a 64-bit timestamp.
-const LEVELS: usize = 64_usize.div_ceil(DIGIT_BITS as usize);
+const LADDER_QUEUE_LEVEL_COUNT: usize = 64_usize.div_ceil(TIMESTAMP_BITS_PER_LEVEL as usize);
 /// Largest bucket that is sorted directly. A larger bucket is first redistributed over the lower ladder levels.
-const MAX_SORTED_BUCKET: usize = 32;
+const MAX_BUCKET_LEN_TO_SORT: usize = 32;
 /// Above this length, the sorted `bottom` list is split before an entry is inserted into its middle.
-const MAX_BOTTOM_LEN: usize = 64;
+const MAX_SORTED_LIST_LEN: usize = 64;
 /// Maximum number of entries that the fast insertion path shifts, one at a time, for an event that is due soon.
-const MAX_FAST_SHIFT: usize = 8;
+const MAX_ENTRIES_SHIFTED_ON_FAST_INSERT: usize = 8;
 /// An emptied bucket is deallocated if its capacity exceeds this many entries.
 const MAX_RETAINED_CAPACITY: usize = 128;
 
@@ -46,21 +46,22 @@ const MAX_RETAINED_CAPACITY: usize = 128;
 #[derive(Clone, Debug)]
 pub struct Queue<E> {
     /// The earliest entries, sorted. From `head` on, it holds all pending entries with a time up to `limit`.
-    bottom: Vec<QueuedEvent<E>>,
+    earliest: Vec<QueuedEvent<E>>,
     /// Number of entries at the front of the sorted `bottom` list that have already been popped.
-    head: usize,
-    /// Entries with a time up to and including this one go into `bottom`; later ones go into `levels`.
-    limit: u64,
+    earliest_head: usize,
+    /// Entries with a time up to and including this one go into the sorted list (`bottom`); later ones go into the
+    /// buckets (`levels`).
+    earliest_max_time: u64,
     /// The reference time: an entry's level in the ladder queue is the highest digit in which its time differs from
     /// this. Never later than `now`.
-    base: u64,
+    ladder_base_time: u64,
     /// The time of the last popped event, in nanoseconds.
     now: u64,
     /// Cached time of the earliest entry in `levels`, or `None` if it has not been computed.
-    ladder_first: Option<u64>,
+    ladder_min_time: Option<u64>,
     /// Bit `i` is set if level `i` has entries.
-    occupied: u32,
-    levels: [LadderLevel<E>; LEVELS],
+    occupied_levels: u32,
+    levels: [LadderLevel<E>; LADDER_QUEUE_LEVEL_COUNT],
     len: usize,
     next_seq: u64,
 }
@@ -69,15 +70,15 @@ pub struct Queue<E> {
 #[derive(Debug)]
 struct LadderLevel<E> {
     /// Bit `i` is set if bucket `i` has entries.
-    occupied: u64,
+    occupied_buckets: u64,
     buckets: Vec<Vec<QueuedEvent<E>>>,
 }
 
 impl<E: Clone> Clone for LadderLevel<E> {
     fn clone(&self) -> Self {
         LadderLevel {
-            occupied: self.occupied,
-            buckets: if self.occupied == 0 { Vec::new() } else { self.buckets.clone() },
+            occupied_buckets: self.occupied_buckets,
+            buckets: if self.occupied_buckets == 0 { Vec::new() } else { self.buckets.clone() },
         }
     }
 }
@@ -104,14 +105,14 @@ impl<E: Copy> Queue<E> {
     /// Creates an empty queue. Does not allocate until the first push.
     pub fn new() -> Self {
         Queue {
-            bottom: Vec::new(),
-            head: 0,
-            limit: u64::MAX,
-            base: 0,
+            earliest: Vec::new(),
+            earliest_head: 0,
+            earliest_max_time: u64::MAX,
+            ladder_base_time: 0,
             now: 0,
-            ladder_first: None,
-            occupied: 0,
-            levels: std::array::from_fn(|_| LadderLevel { occupied: 0, buckets: Vec::new() }),
+            ladder_min_time: None,
+            occupied_levels: 0,
+            levels: std::array::from_fn(|_| LadderLevel { occupied_buckets: 0, buckets: Vec::new() }),
             len: 0,
             next_seq: 0,
         }
@@ -132,7 +133,7 @@ impl<E: Copy> Queue<E> {
         self.next_seq += 1;
         self.len += 1;
         let entry = QueuedEvent { time: at.nanos().max(self.now), seq, event };
-        if entry.time > self.limit {
+        if entry.time > self.earliest_max_time {
             self.insert_into_ladder(entry);
         } else {
             self.insert_into_sorted_list(entry);
@@ -162,14 +163,14 @@ impl<E: Copy> Queue<E> {
     /// Removes and returns the earliest event.
     #[inline(always)]
     pub fn pop(&mut self) -> Option<Popped<E>> {
-        if self.head == self.bottom.len() {
+        if self.earliest_head == self.earliest.len() {
             if self.len == 0 {
                 return None;
             }
             self.refill_sorted_list_from_ladder();
         }
-        let entry = self.bottom[self.head];
-        self.head += 1;
+        let entry = self.earliest[self.earliest_head];
+        self.earliest_head += 1;
         self.len -= 1;
         self.now = entry.time;
         Some(Popped { at: Time::from_nanos(entry.time), seq: entry.seq, event: entry.event })
@@ -178,15 +179,16 @@ impl<E: Copy> Queue<E> {
     /// Returns the time of the earliest pending event.
     #[inline]
     pub fn next_time(&mut self) -> Option<Time> {
-        if let Some(entry) = self.bottom.get(self.head) {
+        if let Some(entry) = self.earliest.get(self.earliest_head) {
             return Some(Time::from_nanos(entry.time));
         }
         if self.len == 0 {
             return None;
         }
-        // Do not refill `bottom` here: until the next pop, the caller may still push an earlier event.
+        // Do not refill the sorted list (`bottom`) here: until the next pop, the caller may still push an earlier
+        // event.
         let first = self.earliest_ladder_time();
-        self.ladder_first = Some(first);
+        self.ladder_min_time = Some(first);
         Some(Time::from_nanos(first))
     }
 
@@ -209,42 +211,42 @@ impl<E: Copy> Queue<E> {
     /// entries with the same time.
     #[inline]
     fn insert_into_sorted_list(&mut self, entry: QueuedEvent<E>) {
-        if self.head == self.bottom.len() {
-            self.bottom.clear();
-            self.head = 0;
+        if self.earliest_head == self.earliest.len() {
+            self.earliest.clear();
+            self.earliest_head = 0;
         }
-        match self.bottom.last() {
+        match self.earliest.last() {
             Some(last) if last.time > entry.time => self.insert_near_front(entry),
             _ => {
                 self.discard_popped_entries();
-                self.bottom.push(entry);
+                self.earliest.push(entry);
             }
         }
     }
 
     #[inline]
     fn insert_near_front(&mut self, entry: QueuedEvent<E>) {
-        let near = (self.head + MAX_FAST_SHIFT).min(self.bottom.len() - 1);
-        if self.head == 0 || self.bottom[near].time <= entry.time {
+        let near = (self.earliest_head + MAX_ENTRIES_SHIFTED_ON_FAST_INSERT).min(self.earliest.len() - 1);
+        if self.earliest_head == 0 || self.earliest[near].time <= entry.time {
             return self.insert_or_spill_to_ladder(entry);
         }
         // Most events are messages that are due before almost all pending events, so shift the few earlier entries into
         // the slot of the last popped one.
-        self.head -= 1;
-        let mut place = self.head;
-        while self.bottom[place + 1].time <= entry.time {
-            self.bottom[place] = self.bottom[place + 1];
+        self.earliest_head -= 1;
+        let mut place = self.earliest_head;
+        while self.earliest[place + 1].time <= entry.time {
+            self.earliest[place] = self.earliest[place + 1];
             place += 1;
         }
-        self.bottom[place] = entry;
+        self.earliest[place] = entry;
     }
 
     fn insert_or_spill_to_ladder(&mut self, entry: QueuedEvent<E>) {
-        if self.bottom.len() - self.head > MAX_BOTTOM_LEN {
+        if self.earliest.len() - self.earliest_head > MAX_SORTED_LIST_LEN {
             self.spill_sorted_list_to_ladder(entry.time);
             // Splitting the sorted list moved at least its last entry, which is later than the new one, into the
             // unsorted buckets.
-            return if entry.time > self.limit {
+            return if entry.time > self.earliest_max_time {
                 self.insert_into_ladder(entry)
             } else {
                 self.insert_by_binary_search(entry)
@@ -254,65 +256,66 @@ impl<E: Copy> Queue<E> {
     }
 
     fn insert_by_binary_search(&mut self, entry: QueuedEvent<E>) {
-        let live = self.bottom.len() - self.head;
-        let before = self.bottom[self.head..].partition_point(|other| other.time <= entry.time);
-        if self.head > 0 && before < live / 2 {
+        let live = self.earliest.len() - self.earliest_head;
+        let before = self.earliest[self.earliest_head..].partition_point(|other| other.time <= entry.time);
+        if self.earliest_head > 0 && before < live / 2 {
             // Fewer entries precede the insertion point than follow it, so shift those into the space that popped
             // entries left.
-            self.bottom.copy_within(self.head..self.head + before, self.head - 1);
-            self.head -= 1;
-            self.bottom[self.head + before] = entry;
+            self.earliest.copy_within(self.earliest_head..self.earliest_head + before, self.earliest_head - 1);
+            self.earliest_head -= 1;
+            self.earliest[self.earliest_head + before] = entry;
         } else {
             self.discard_popped_entries();
-            self.bottom.insert(self.head + before, entry);
+            self.earliest.insert(self.earliest_head + before, entry);
         }
     }
 
-    /// Discards popped entries from the front of `bottom` to avoid reallocating, if it is full and at least half
-    /// popped.
+    /// Discards popped entries from the front of the sorted list (`bottom`) to avoid reallocating, if the list is full
+    /// and at least half popped.
     #[inline]
     fn discard_popped_entries(&mut self) {
-        if self.bottom.len() == self.bottom.capacity() && self.head * 2 >= self.bottom.len() {
-            self.bottom.drain(..self.head);
-            self.head = 0;
+        if self.earliest.len() == self.earliest.capacity() && self.earliest_head * 2 >= self.earliest.len() {
+            self.earliest.drain(..self.earliest_head);
+            self.earliest_head = 0;
         }
     }
 
     /// Shortens `bottom` before an entry at `time` is inserted into its middle: lowers `limit` and moves the later
     /// entries into the ladder. Entries with equal times stay together.
     fn spill_sorted_list_to_ladder(&mut self, time: u64) {
-        let first = self.bottom[self.head].time;
-        let middle = self.bottom[self.head + MAX_SORTED_BUCKET].time;
-        self.limit = if middle > first {
+        let first = self.earliest[self.earliest_head].time;
+        let middle = self.earliest[self.earliest_head + MAX_BUCKET_LEN_TO_SORT].time;
+        self.earliest_max_time = if middle > first {
             middle - 1
         } else if time < first {
             first - 1
         } else {
             first
         };
-        if self.occupied == 0 {
+        if self.occupied_levels == 0 {
             // `base` may change only while the ladder is empty, because entries' buckets are computed relative to it.
-            self.base = self.now;
+            self.ladder_base_time = self.now;
         }
-        let keep = self.head + self.bottom[self.head..].partition_point(|entry| entry.time <= self.limit);
-        for at in keep..self.bottom.len() {
-            self.insert_into_ladder(self.bottom[at]);
+        let keep = self.earliest_head
+            + self.earliest[self.earliest_head..].partition_point(|entry| entry.time <= self.earliest_max_time);
+        for at in keep..self.earliest.len() {
+            self.insert_into_ladder(self.earliest[at]);
         }
-        self.bottom.truncate(keep);
+        self.earliest.truncate(keep);
     }
 
     /// Puts an entry that is later than `limit` into its ladder bucket.
     #[inline]
     fn insert_into_ladder(&mut self, entry: QueuedEvent<E>) {
-        if let Some(first) = &mut self.ladder_first {
+        if let Some(first) = &mut self.ladder_min_time {
             *first = entry.time.min(*first);
         }
-        let highest_bit = 63 - ((entry.time ^ self.base) | 1).leading_zeros();
-        let level = highest_bit / DIGIT_BITS;
+        let highest_bit = 63 - ((entry.time ^ self.ladder_base_time) | 1).leading_zeros();
+        let level = highest_bit / TIMESTAMP_BITS_PER_LEVEL;
         let digit = bucket_index(entry.time, level);
-        self.occupied |= 1 << level;
+        self.occupied_levels |= 1 << level;
         let level = &mut self.levels[level as usize];
-        level.occupied |= 1 << digit;
+        level.occupied_buckets |= 1 << digit;
         if level.buckets.is_empty() {
             level.buckets.resize_with(BUCKETS_PER_LEVEL, Vec::new);
         }
@@ -321,23 +324,23 @@ impl<E: Copy> Queue<E> {
 
     /// Returns the level and index of the earliest non-empty bucket. The ladder must not be empty.
     fn earliest_bucket_position(&self) -> (u32, usize) {
-        let level = self.occupied.trailing_zeros();
-        (level, self.levels[level as usize].occupied.trailing_zeros() as usize)
+        let level = self.occupied_levels.trailing_zeros();
+        (level, self.levels[level as usize].occupied_buckets.trailing_zeros() as usize)
     }
 
     /// Returns the time of the earliest entry in the ladder, which must not be empty.
     fn earliest_ladder_time(&self) -> u64 {
         let (level, digit) = self.earliest_bucket_position();
         let bucket = &self.levels[level as usize].buckets[digit];
-        self.ladder_first.unwrap_or_else(|| earliest_time(bucket))
+        self.ladder_min_time.unwrap_or_else(|| earliest_time(bucket))
     }
 
     /// Removes and returns a bucket's entries, and updates the occupancy bit masks.
     fn take_bucket(&mut self, level: u32, bucket_digit: usize) -> Vec<QueuedEvent<E>> {
         let rung = &mut self.levels[level as usize];
-        rung.occupied &= !(1 << bucket_digit);
-        if rung.occupied == 0 {
-            self.occupied &= !(1 << level);
+        rung.occupied_buckets &= !(1 << bucket_digit);
+        if rung.occupied_buckets == 0 {
+            self.occupied_levels &= !(1 << level);
         }
         mem::take(&mut rung.buckets[bucket_digit])
     }
@@ -350,43 +353,43 @@ impl<E: Copy> Queue<E> {
         }
     }
 
-    /// Refills the empty `bottom` list from the earliest bucket of the ladder, which must not be empty.
+    /// Refills the empty sorted list (`bottom`) from the earliest bucket of the ladder queue, which must not be empty.
     #[inline(never)]
     fn refill_sorted_list_from_ladder(&mut self) {
-        self.head = 0;
-        self.bottom.clear();
-        if self.bottom.capacity() > MAX_RETAINED_CAPACITY {
-            self.bottom = Vec::new();
+        self.earliest_head = 0;
+        self.earliest.clear();
+        if self.earliest.capacity() > MAX_RETAINED_CAPACITY {
+            self.earliest = Vec::new();
         }
         loop {
             let (level, digit) = self.earliest_bucket_position();
             let bucket = self.take_bucket(level, digit);
             // All entries of a level-0 bucket have the same time and are already in push order.
-            if level > 0 && bucket.len() > MAX_SORTED_BUCKET {
+            if level > 0 && bucket.len() > MAX_BUCKET_LEN_TO_SORT {
                 self.redistribute_bucket(level, digit, bucket);
                 continue;
             }
-            self.limit = match self.occupied {
+            self.earliest_max_time = match self.occupied_levels {
                 0 => u64::MAX,
-                _ => bucket[0].time | ((1 << (level * DIGIT_BITS)) - 1),
+                _ => bucket[0].time | ((1 << (level * TIMESTAMP_BITS_PER_LEVEL)) - 1),
             };
-            if bucket.len() <= MAX_SORTED_BUCKET {
-                self.bottom.extend_from_slice(&bucket);
-                self.bottom.sort_unstable_by_key(QueuedEvent::sort_key);
+            if bucket.len() <= MAX_BUCKET_LEN_TO_SORT {
+                self.earliest.extend_from_slice(&bucket);
+                self.earliest.sort_unstable_by_key(QueuedEvent::sort_key);
                 self.recycle_bucket_allocation(level, digit, bucket);
             } else {
-                let emptied = mem::replace(&mut self.bottom, bucket);
+                let emptied = mem::replace(&mut self.earliest, bucket);
                 self.recycle_bucket_allocation(level, digit, emptied);
             }
-            self.base = self.bottom[0].time;
-            self.ladder_first = None;
+            self.ladder_base_time = self.earliest[0].time;
+            self.ladder_min_time = None;
             return;
         }
     }
 
     /// Redistributes a large bucket's entries over the lower ladder levels, which must all be empty.
     fn redistribute_bucket(&mut self, level: u32, digit: usize, bucket: Vec<QueuedEvent<E>>) {
-        self.base = self.ladder_first.take().unwrap_or_else(|| earliest_time(&bucket));
+        self.ladder_base_time = self.ladder_min_time.take().unwrap_or_else(|| earliest_time(&bucket));
         for &entry in &bucket {
             self.insert_into_ladder(entry);
         }
@@ -403,7 +406,7 @@ impl<E> QueuedEvent<E> {
 
 /// Returns the 6-bit digit of `time` that selects its bucket at `level`.
 fn bucket_index(time: u64, level: u32) -> usize {
-    (time >> (level * DIGIT_BITS)) as usize % BUCKETS_PER_LEVEL
+    (time >> (level * TIMESTAMP_BITS_PER_LEVEL)) as usize % BUCKETS_PER_LEVEL
 }
 
 fn earliest_time<E>(bucket: &[QueuedEvent<E>]) -> u64 {
@@ -428,14 +431,14 @@ mod tests {
     #[derive(Clone, Default)]
     struct ReferenceQueue {
         pending: BTreeMap<(u64, u64), u32>,
-        pushed: u64,
+        push_count: u64,
     }
 
     impl ReferenceQueue {
         fn push(&mut self, at: u64, event: u32) -> u64 {
-            self.pending.insert((at, self.pushed), event);
-            self.pushed += 1;
-            self.pushed - 1
+            self.pending.insert((at, self.push_count), event);
+            self.push_count += 1;
+            self.push_count - 1
         }
         fn pop(&mut self) -> Option<Popped<u32>> {
             let ((at, seq), event) = self.pending.pop_first()?;
@@ -448,9 +451,9 @@ mod tests {
         /// Pushes `.0` events, all due `.1` nanoseconds after the last popped event.
         Push(u32, u64),
         /// Pushes `.0` events at pseudo-random times within the next `.1` nanoseconds.
-        Scatter(u32, u64),
+        PushAtRandomTimes(u32, u64),
         Pop(u32),
-        Look,
+        Peek,
     }
 
     fn any_operation() -> impl Strategy<Value = QueueOperation> {
@@ -464,10 +467,10 @@ mod tests {
         prop_oneof![
             4 => (1_u32..4, distance.clone()).prop_map(|(n, d)| QueueOperation::Push(n, d)),
             1 => (30_u32..200, distance.clone()).prop_map(|(n, d)| QueueOperation::Push(n, d)),
-            2 => (1_u32..150, distance).prop_map(|(n, d)| QueueOperation::Scatter(n, d)),
+            2 => (1_u32..150, distance).prop_map(|(n, d)| QueueOperation::PushAtRandomTimes(n, d)),
             4 => (1_u32..6).prop_map(QueueOperation::Pop),
             1 => (30_u32..300).prop_map(QueueOperation::Pop),
-            2 => Just(QueueOperation::Look),
+            2 => Just(QueueOperation::Peek),
         ]
     }
 
@@ -475,15 +478,15 @@ mod tests {
         queue: Queue<u32>,
         reference: ReferenceQueue,
         now: u64,
-        luck: u64,
+        rng_state: u64,
     }
 
     impl QueueAndReference {
         fn new() -> QueueAndReference {
-            QueueAndReference { queue: Queue::new(), reference: ReferenceQueue::default(), now: 0, luck: 1 }
+            QueueAndReference { queue: Queue::new(), reference: ReferenceQueue::default(), now: 0, rng_state: 1 }
         }
         fn push_to_both(&mut self, delay_nanos: u64) {
-            let (at, event) = (self.now.saturating_add(delay_nanos), self.reference.pushed as u32);
+            let (at, event) = (self.now.saturating_add(delay_nanos), self.reference.push_count as u32);
             let seq = self.queue.push(Time::from_nanos(at), event);
             assert_eq!(seq, self.reference.push(at, event));
         }
@@ -495,19 +498,19 @@ mod tests {
         fn apply_to_both(&mut self, operation: &QueueOperation) {
             match *operation {
                 QueueOperation::Push(count, distance) => (0..count).for_each(|_| self.push_to_both(distance)),
-                QueueOperation::Scatter(count, distance) => (0..count).for_each(|_| {
-                    self.luck = self.luck.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-                    self.push_to_both(((u128::from(self.luck) * u128::from(distance)) >> 64) as u64);
+                QueueOperation::PushAtRandomTimes(count, distance) => (0..count).for_each(|_| {
+                    self.rng_state = self.rng_state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+                    self.push_to_both(((u128::from(self.rng_state) * u128::from(distance)) >> 64) as u64);
                 }),
                 QueueOperation::Pop(count) => (0..count).for_each(|_| self.pop_both_and_compare()),
-                QueueOperation::Look => {
+                QueueOperation::Peek => {
                     let first = self.reference.pending.first_key_value().map(|((at, _), _)| Time::from_nanos(*at));
                     assert_eq!(self.queue.next_time(), first);
                 }
             }
             assert_eq!(self.queue.len(), self.reference.pending.len());
             assert_eq!(self.queue.is_empty(), self.reference.pending.is_empty());
-            assert_eq!(self.queue.pushed(), self.reference.pushed);
+            assert_eq!(self.queue.pushed(), self.reference.push_count);
         }
         fn pop_all_and_compare(&mut self) {
             while !self.reference.pending.is_empty() {
@@ -557,10 +560,10 @@ mod tests {
         let mut pair = QueueAndReference::new();
         (0..500).for_each(|_| pair.push_to_both(1_000_000));
         for earlier in (0..500).rev() {
-            pair.apply_to_both(&QueueOperation::Look);
+            pair.apply_to_both(&QueueOperation::Peek);
             pair.push_to_both(earlier);
-            let live = pair.queue.bottom.len() - pair.queue.head;
-            assert!(live <= MAX_BOTTOM_LEN + 1, "{live} entries in the bottom");
+            let live = pair.queue.earliest.len() - pair.queue.earliest_head;
+            assert!(live <= MAX_SORTED_LIST_LEN + 1, "{live} entries in the bottom");
         }
         pair.pop_all_and_compare();
     }
@@ -572,8 +575,8 @@ mod tests {
         pair.pop_both_and_compare();
         for i in 0..20_000_u64 {
             pair.push_to_both(1_000_000 + i.wrapping_mul(0x9e37_79b9_7f4a_7c15) % 1_000_000);
-            let live = pair.queue.bottom.len() - pair.queue.head;
-            assert!(live <= MAX_BOTTOM_LEN + 1, "{live} entries in the bottom after {i} pushes");
+            let live = pair.queue.earliest.len() - pair.queue.earliest_head;
+            assert!(live <= MAX_SORTED_LIST_LEN + 1, "{live} entries in the bottom after {i} pushes");
         }
         pair.pop_all_and_compare();
     }
@@ -589,7 +592,7 @@ mod tests {
             pair.push_to_both(i.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 30);
         }
         assert!(pair.queue.levels.iter().all(|level| level.buckets.capacity() == 0));
-        assert!(pair.queue.bottom.capacity() <= 256, "room for {}", pair.queue.bottom.capacity());
+        assert!(pair.queue.earliest.capacity() <= 256, "room for {}", pair.queue.earliest.capacity());
         pair.pop_all_and_compare();
     }
 

@@ -1,7 +1,7 @@
 //! Faults of the API servers, their load balancer and their network paths.
 
 use super::entry::{FaultEntry, FaultSet, Lasting, Strike};
-use super::process::{SIGNAL_SETTINGS, process_stop_fault};
+use super::process::{STOP_SIGNAL_SETTINGS, process_stop_fault};
 use super::target::{Aim, Victim};
 use crate::base::Span;
 use crate::config::{Entry, Kind, Setting, Values};
@@ -15,7 +15,7 @@ pub(super) static API_SERVER_CRASH: FaultEntry = FaultEntry {
         about: "A kube-apiserver process crashes and is restarted.",
         details: "When kube-apiserver crashes, its connections close, and clients reconnect through the load balancer. \
              The fault ends when the process starts again, as when the kubelet restarts a static pod.",
-        settings: &SIGNAL_SETTINGS,
+        settings: &STOP_SIGNAL_SETTINGS,
         sources: &["kubernetes staging/src/k8s.io/apiserver/pkg/server/genericapiserver.go"],
     },
     set: FaultSet::Core,
@@ -167,7 +167,7 @@ fn load_balancer_lag_fault(values: &Values, victim: Victim) -> Option<Strike> {
 }
 
 /// The fault in which a network partition makes the Kubernetes API unavailable to all clients.
-pub(super) static API_CUT: FaultEntry = FaultEntry {
+pub(super) static API_NETWORK_PARTITION: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "api-cut",
         about: "A network partition makes the Kubernetes API unavailable to all clients at once.",

@@ -1,32 +1,32 @@
 //! The catalog of built-in fault kinds.
 
 pub use super::entry::{FaultEntry, FaultSet, Lasting};
-use super::{api, cloud, etcd, kubelet, leader_elected, machine, pods, services, tool};
+use super::{api, cloud, etcd, kubelet, leader_elected, node, pods, services, upgrade_tool};
 use crate::config::nearest;
 
-/// The fault kinds most likely to refute a plan. Measured with the default kinds on 17 plans that hold without faults,
-/// mostly from `scenarios/strategies`: these kinds refuted 5 to 20% of their runs, the next 2%, and all others under
-/// 1%.
-pub(crate) static MOST_DAMAGING: [&FaultEntry; 7] = [
+/// The fault kinds most likely to make an upgrade fail. Measured with the default kinds on 17 scenarios that pass
+/// without faults, mostly from `scenarios/strategies`: these kinds failed 5 to 20% of their runs, the next kind 2%, and
+/// all other kinds under 1%.
+pub(crate) static MOST_DAMAGING_FAULT_KINDS: [&FaultEntry; 7] = [
     &pods::POD_DELETE,
-    &machine::NODE_POWER_OFF,
-    &machine::NODE_LINK_CUT,
-    &etcd::MEMBER_STOP,
-    &machine::NODE_FLAPPING,
+    &node::NODE_POWER_OFF,
+    &node::NODE_NETWORK_LINK_DOWN,
+    &etcd::ETCD_MEMBER_STOP,
+    &node::NODE_FLAPPING,
     &pods::SANDBOX_CRASH,
-    &pods::MEMORY_KILL,
+    &pods::CONTAINER_OOM_KILL,
 ];
 
 /// All built-in fault kinds, in the order of the manual.
 pub static CATALOG: &[&FaultEntry] = &[
-    &machine::NODE_POWER_OFF,
-    &machine::NODE_LINK_CUT,
-    &etcd::MEMBER_STOP,
-    &etcd::PEER_CUT,
-    &etcd::LEADER_CUT,
+    &node::NODE_POWER_OFF,
+    &node::NODE_NETWORK_LINK_DOWN,
+    &etcd::ETCD_MEMBER_STOP,
+    &etcd::ETCD_PEER_PARTITION,
+    &etcd::ETCD_LEADER_PARTITION,
     &etcd::SLOW_DISK,
-    &etcd::CORRUPT_DATA,
-    &etcd::NO_SPACE,
+    &etcd::ETCD_DATA_CORRUPTION,
+    &etcd::ETCD_OUT_OF_SPACE,
     &api::API_SERVER_CRASH,
     &api::API_OVERLOAD,
     &api::LOAD_BALANCER_FLAP,
@@ -36,7 +36,7 @@ pub static CATALOG: &[&FaultEntry] = &[
     &leader_elected::CLOCK_DRIFT,
     &pods::POD_DELETE,
     &pods::POD_CRASH,
-    &pods::MEMORY_KILL,
+    &pods::CONTAINER_OOM_KILL,
     &pods::IMAGE_CRASH_LOOP,
     &pods::IMAGE_NEVER_READY,
     &services::WEBHOOK_BACKEND_DOWN,
@@ -44,24 +44,24 @@ pub static CATALOG: &[&FaultEntry] = &[
     &services::REGISTRY_DOWN,
     &services::IMAGE_MISSING,
     &services::REGISTRY_THROTTLED,
-    &api::API_CUT,
+    &api::API_NETWORK_PARTITION,
     &kubelet::KUBELET_RESTART,
     &kubelet::KUBE_PROXY_RESTART,
     &pods::SANDBOX_CRASH,
-    &tool::ORCHESTRATOR_CRASH,
+    &upgrade_tool::ORCHESTRATOR_CRASH,
     &cloud::QUOTA_REFUSED,
-    &cloud::ZONE_CAPACITY,
+    &cloud::ZONE_CAPACITY_SHORTAGE,
     &cloud::PROVISIONING_FAILURE,
-    &cloud::BAD_IMAGE,
-    &machine::REBOOT_NEVER_RETURNS,
+    &cloud::BAD_NODE_IMAGE,
+    &node::REBOOT_NEVER_RETURNS,
     &kubelet::KUBELET_START_FAILURE,
-    &machine::NODE_FLAPPING,
-    &machine::SLOW_NODE,
-    &machine::VOLUME_STUCK,
-    &tool::FALSE_HEALTH,
-    &etcd::DATA_LOSS,
+    &node::NODE_FLAPPING,
+    &node::SLOW_NODE,
+    &node::VOLUME_STUCK,
+    &upgrade_tool::FALSE_HEALTH_REPORT,
+    &etcd::ETCD_DATA_LOSS,
     &cloud::ZONE_OUTAGE,
-    &cloud::ZONE_CUT,
+    &cloud::ZONE_NETWORK_PARTITION,
 ];
 
 /// The error for an unknown fault kind name.

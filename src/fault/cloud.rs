@@ -40,7 +40,7 @@ fn quota_refusal_fault(_: &Values, victim: Victim) -> Option<Strike> {
 }
 
 /// The fault in which a zone has no capacity for new instances.
-pub(super) static ZONE_CAPACITY: FaultEntry = FaultEntry {
+pub(super) static ZONE_CAPACITY_SHORTAGE: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "zone-capacity",
         about: "A zone is out of capacity: instance launches there fail (InsufficientInstanceCapacity).",
@@ -103,7 +103,7 @@ fn provisioning_failure_fault(_: &Values, victim: Victim) -> Option<Strike> {
 }
 
 /// The fault in which a node group's new instances never become Ready nodes.
-pub(super) static BAD_IMAGE: FaultEntry = FaultEntry {
+pub(super) static BAD_NODE_IMAGE: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "bad-image",
         about: "New instances of a node group never become Ready nodes: wrong image, bootstrap token or network \
@@ -113,7 +113,7 @@ pub(super) static BAD_IMAGE: FaultEntry = FaultEntry {
                   considers an instance healthy once it has booted, so a tool that waits for the node waits \
                   indefinitely. When the fault ends, the launch template is fixed, but instances launched during the \
                   fault stay broken until they are replaced.",
-        settings: &BAD_IMAGE_SETTINGS,
+        settings: &BAD_NODE_IMAGE_SETTINGS,
         sources: &[
             "EKS user guide, troubleshooting: nodes fail to join the cluster",
             "kubernetes cluster-bootstrap: tokens expire after 24 h",
@@ -127,10 +127,10 @@ pub(super) static BAD_IMAGE: FaultEntry = FaultEntry {
         source: "rollproof's estimate of how long a launch template stays broken: the time for an operator to find the \
              cause and fix it",
     }),
-    strike: bad_image_fault,
+    strike: bad_node_image_fault,
 };
 
-static BAD_IMAGE_SETTINGS: [Setting; 1] = [Setting {
+static BAD_NODE_IMAGE_SETTINGS: [Setting; 1] = [Setting {
     key: "effect",
     about: "How the new instances fail: the kubelet never registers, the instance never boots, or the node never \
             becomes Ready.",
@@ -141,7 +141,7 @@ static BAD_IMAGE_SETTINGS: [Setting; 1] = [Setting {
          bootstrap token or API endpoint",
 }];
 
-fn bad_image_fault(values: &Values, victim: Victim) -> Option<Strike> {
+fn bad_node_image_fault(values: &Values, victim: Victim) -> Option<Strike> {
     let Victim::Group(pool) = victim else { return None };
     let flaw = match values.choice("effect") {
         "never-boots" => Flaw::NeverBoots,
@@ -185,7 +185,7 @@ fn zone_outage_fault(_: &Values, victim: Victim) -> Option<Strike> {
 }
 
 /// The fault in which a network partition isolates all nodes in a zone.
-pub(super) static ZONE_CUT: FaultEntry = FaultEntry {
+pub(super) static ZONE_NETWORK_PARTITION: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "zone-cut",
         about: "A network partition isolates all nodes in a zone; their pods keep running.",

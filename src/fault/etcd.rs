@@ -1,7 +1,7 @@
 //! Faults of etcd members, their data and the network between them.
 
 use super::entry::{FaultEntry, FaultSet, Lasting, Strike};
-use super::process::{SIGNAL_SETTINGS, process_stop_fault};
+use super::process::{STOP_SIGNAL_SETTINGS, process_stop_fault};
 use super::target::{Aim, Victim};
 use crate::base::Span;
 use crate::config::{Entry, Kind, Setting, Values};
@@ -10,14 +10,14 @@ use crate::world::components::etcd::EtcdDisturbance;
 use crate::world::messages::disturbance::{Disturbance, MasterProcess};
 
 /// The fault in which an etcd member stops and later restarts with its data.
-pub(super) static MEMBER_STOP: FaultEntry = FaultEntry {
+pub(super) static ETCD_MEMBER_STOP: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-member-stop",
         about: "An etcd member stops, keeps its data, and later restarts as the same member.",
         details: "An etcd member is stopped with a signal. On SIGTERM, a leader transfers leadership after its client \
              streams have closed, up to 7 s later. On SIGKILL, the other members elect a new leader after the \
              election timeout. The fault ends when the process starts again.",
-        settings: &SIGNAL_SETTINGS,
+        settings: &STOP_SIGNAL_SETTINGS,
         sources: &["etcd server/embed/etcd.go (Close)", "etcd raft/raft.go"],
     },
     set: FaultSet::Core,
@@ -35,7 +35,7 @@ fn member_stop_fault(values: &Values, victim: Victim) -> Option<Strike> {
 }
 
 /// The fault in which a network partition separates one etcd member from all its peers.
-pub(super) static PEER_CUT: FaultEntry = FaultEntry {
+pub(super) static ETCD_PEER_PARTITION: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-peer-cut",
         about: "A network partition separates one etcd member from its peers; other traffic to its node still works.",
@@ -65,7 +65,7 @@ fn peer_partition_fault(_: &Values, victim: Victim) -> Option<Strike> {
 }
 
 /// The fault in which a partial partition separates one etcd member from the leader only.
-pub(super) static LEADER_CUT: FaultEntry = FaultEntry {
+pub(super) static ETCD_LEADER_PARTITION: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-leader-cut",
         about: "An etcd member and the etcd leader cannot reach each other, but both reach all other members.",
@@ -143,7 +143,7 @@ fn slow_disk_fault(values: &Values, victim: Victim) -> Option<Strike> {
 }
 
 /// The fault in which an etcd member's data is corrupt, so it cannot restart.
-pub(super) static CORRUPT_DATA: FaultEntry = FaultEntry {
+pub(super) static ETCD_DATA_CORRUPTION: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-corrupt-data",
         about: "An etcd member's data is corrupted: after its next restart, it stays down until the data is restored.",
@@ -173,7 +173,7 @@ fn data_corruption_fault(_: &Values, victim: Victim) -> Option<Strike> {
 }
 
 /// The fault in which etcd exceeds its storage quota and rejects writes.
-pub(super) static NO_SPACE: FaultEntry = FaultEntry {
+pub(super) static ETCD_OUT_OF_SPACE: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-no-space",
         about: "etcd exceeds its storage quota (NOSPACE alarm) and rejects all writes except deletions.",
@@ -208,7 +208,7 @@ fn out_of_space_fault(_: &Values, victim: Victim) -> Option<Strike> {
 }
 
 /// The fault in which all etcd members lose their data.
-pub(super) static DATA_LOSS: FaultEntry = FaultEntry {
+pub(super) static ETCD_DATA_LOSS: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-data-loss",
         about: "All etcd members lose their data, and the cluster must be restored from the latest snapshot.",

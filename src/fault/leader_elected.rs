@@ -1,7 +1,7 @@
 //! Faults of the leader-elected components: kube-controller-manager and kube-scheduler.
 
 use super::entry::{FaultEntry, FaultSet, Lasting, Strike};
-use super::process::{SIGNAL_SETTINGS, process_stop_fault};
+use super::process::{STOP_SIGNAL_SETTINGS, process_stop_fault};
 use super::target::{Aim, Victim};
 use crate::base::Span;
 use crate::config::{Entry, Kind, Setting, Values};
@@ -15,7 +15,7 @@ pub(super) static CONTROLLER_MANAGER_CRASH: FaultEntry = FaultEntry {
         details: "If the crashed kube-controller-manager was the leader, endpoints, PodDisruptionBudgets and replicas \
                   are not reconciled until its lease has expired (15 s) and a new leader has synced its caches. The \
                   restarted process has a new identity and waits for the lease like any other candidate.",
-        settings: &SIGNAL_SETTINGS,
+        settings: &STOP_SIGNAL_SETTINGS,
         sources: &[
             "client-go tools/leaderelection/leaderelection.go",
             "kubernetes component-base/config/v1alpha1/defaults.go",
@@ -43,7 +43,7 @@ pub(super) static SCHEDULER_CRASH: FaultEntry = FaultEntry {
         details: "If the crashed kube-scheduler was the leader, no pods are scheduled until its lease has expired (15 \
                   s) and a new leader takes over. From Kubernetes 1.22, a scheduler that receives SIGTERM releases \
                   its lease before it exits.",
-        settings: &SIGNAL_SETTINGS,
+        settings: &STOP_SIGNAL_SETTINGS,
         sources: &["client-go tools/leaderelection/leaderelection.go", "kubernetes PR 100305"],
     },
     set: FaultSet::Independent,

@@ -11,14 +11,14 @@ pub mod entry;
 mod etcd;
 mod kubelet;
 mod leader_elected;
-mod machine;
+mod node;
 mod pods;
 mod process;
 mod services;
 pub mod spec;
 pub mod target;
-mod tool;
 pub mod trigger;
+mod upgrade_tool;
 
 pub use catalog::{CATALOG, UnknownFault, find};
 pub use entry::{FaultEntry, FaultSet, Lasting, Strike};

@@ -52,7 +52,7 @@ fn pod_crash_fault(_: &Values, victim: Victim) -> Option<Strike> {
 }
 
 /// The fault in which a container is OOMKilled after every start.
-pub(super) static MEMORY_KILL: FaultEntry = FaultEntry {
+pub(super) static CONTAINER_OOM_KILL: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "memory-kill",
         about: "A pod's container leaks memory and is OOMKilled after every start until the leak is fixed.",
@@ -61,7 +61,7 @@ pub(super) static MEMORY_KILL: FaultEntry = FaultEntry {
                   then after 10 s, 20 s, 40 s and so on (CrashLoopBackOff). After each start, the container runs out \
                   of memory again in the time set in `fills`. When the fault ends, the leak is fixed, but a container \
                   in back-off still waits for its next restart.",
-        settings: &MEMORY_KILL_SETTINGS,
+        settings: &OOM_KILL_SETTINGS,
         sources: &[
             "Kubernetes documentation, \"Assign Memory Resources to Containers and Pods\"",
             "kubernetes pkg/kubelet/kuberuntime/kuberuntime_manager.go (doBackOff)",
@@ -77,7 +77,7 @@ pub(super) static MEMORY_KILL: FaultEntry = FaultEntry {
     strike: oom_kill_fault,
 };
 
-static MEMORY_KILL_SETTINGS: [Setting; 1] = [Setting {
+static OOM_KILL_SETTINGS: [Setting; 1] = [Setting {
     key: "fills",
     about: "Time from the container's start until it runs out of memory.",
     kind: Kind::Duration { min: Span::ZERO, max: Span::mins(60) },

@@ -6,7 +6,7 @@ use crate::config::{Kind, Setting, Values};
 use crate::world::messages::disturbance::{Disturbance, MasterProcess, Signal};
 
 /// The `signal` setting, which selects SIGKILL or SIGTERM.
-pub(super) static SIGNAL_SETTINGS: [Setting; 1] = [Setting {
+pub(super) static STOP_SIGNAL_SETTINGS: [Setting; 1] = [Setting {
     key: "signal",
     about: "Signal that stops the process: `term` (SIGTERM, graceful) or `kill` (SIGKILL, immediate).",
     kind: Kind::Choice(&["kill", "term"]),

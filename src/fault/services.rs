@@ -46,7 +46,6 @@ fn webhook_backend_down_fault(_: &Values, victim: Victim) -> Option<Strike> {
     })
 }
 
-/// The fault in which cluster DNS is down.
 pub(super) static DNS_DOWN: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "dns-down",
@@ -75,7 +74,6 @@ fn dns_down_fault(_: &Values, victim: Victim) -> Option<Strike> {
     Some(Strike { disturbance: answers(false), repair: Some(answers(true)) })
 }
 
-/// The fault in which the image registry is down.
 pub(super) static REGISTRY_DOWN: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "registry-down",

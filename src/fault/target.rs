@@ -21,7 +21,7 @@ pub enum Aim {
     Pod,
     /// The Kubernetes API as a whole. The fault takes no target.
     Api,
-    /// The upgrade tool. The fault takes no target.
+    /// The tool that performs the cluster upgrade, such as kOps. The fault takes no target.
     Plan,
     /// A zone, such as `zone-1`.
     Zone,
@@ -65,7 +65,7 @@ pub enum Target {
     SchedulerLeader,
     /// The Kubernetes API as a whole.
     Api,
-    /// The upgrade tool.
+    /// The tool that performs the cluster upgrade, such as kOps.
     Plan,
     /// The node that runs the given pod at injection time.
     HostOf {
@@ -100,7 +100,7 @@ pub enum Victim {
     Pod(PodId),
     /// The Kubernetes API as a whole.
     Api,
-    /// The upgrade tool.
+    /// The tool that performs the cluster upgrade, such as kOps.
     Plan,
     /// An availability zone.
     Zone(ZoneId),

@@ -57,7 +57,7 @@ pub struct UnknownMoment {
     pub help: String,
 }
 
-const PHASES: [StepPhase; 12] = [
+const ALL_UPGRADE_STEP_PHASES: [StepPhase; 12] = [
     StepPhase::Premarked,
     StepPhase::SurgeWait,
     StepPhase::Cordoned,
@@ -120,8 +120,8 @@ impl PlanUnit {
 }
 
 fn parse_phase(name: &str) -> Result<StepPhase, UnknownMoment> {
-    let names = PHASES.map(StepPhase::name);
-    PHASES.into_iter().find(|phase| phase.name() == name).ok_or_else(|| UnknownMoment {
+    let names = ALL_UPGRADE_STEP_PHASES.map(StepPhase::name);
+    ALL_UPGRADE_STEP_PHASES.into_iter().find(|phase| phase.name() == name).ok_or_else(|| UnknownMoment {
         what: format!("unknown upgrade phase `{name}`"),
         help: match nearest(name, names) {
             Some(meant) => format!("did you mean `{meant}`?"),

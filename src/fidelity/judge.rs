@@ -42,7 +42,7 @@ pub const RESOLUTION: i64 = 10;
 pub const RESOLUTION_OF_WATCHES: i64 = 50;
 
 /// Sentinel time for an event that never happened. It ranks after all real times.
-const NEVER: i64 = i64::MAX / 4;
+const NEVER_HAPPENED_SORT_KEY: i64 = i64::MAX / 4;
 
 /// One measured value of a metric.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -67,7 +67,8 @@ pub struct Sample {
     pub aspect: Aspect,
     /// The model parameter that was calibrated from this metric, if any. Such a metric is not tested.
     pub fitted: Option<&'static str>,
-    /// The measured duration of the experiment's action in seconds, if it contributes to this metric's width limit.
+    /// The measured duration in seconds of the experiment's action, such as a drain. `None` unless it affects the limit
+    /// on this metric's simulated interquartile range.
     pub act: Option<f64>,
     /// Measured values, in input order.
     pub measured: Vec<Measured>,
@@ -94,10 +95,13 @@ impl Sample {
 
 /// Converts a value to integer thousandths for ranking. An event that never happened ranks last.
 fn to_sortable_thousandths(value: Option<f64>) -> i64 {
-    value.map_or(NEVER, |value| ((value * 1000.0).round() as i64).clamp(-NEVER, NEVER))
+    value.map_or(NEVER_HAPPENED_SORT_KEY, |value| {
+        ((value * 1000.0).round() as i64).clamp(-NEVER_HAPPENED_SORT_KEY, NEVER_HAPPENED_SORT_KEY)
+    })
 }
 
-/// Tests the location, width and coverage of all metrics. The results are in the order of `samples`.
+/// Tests whether the simulated values of each metric match the measured ones in location, spread and interval coverage.
+/// The results are in the order of `samples`.
 pub fn judge(samples: &[Sample]) -> Judgement {
     let p_values: Vec<Option<f64>> = samples.par_iter().map(p_value_of_measured_shift).collect();
     let tested: Vec<f64> = p_values.iter().copied().flatten().collect();
@@ -109,7 +113,8 @@ pub fn judge(samples: &[Sample]) -> Judgement {
     Judgement { figures: figures.collect(), coverage: all_interval_coverage_tests(samples) }
 }
 
-/// Returns the two-sided p-value of the metric's location test, or `None` if there are no values to test.
+/// Returns the two-sided p-value of the Mann-Whitney test between the metric's measured and simulated values, or `None`
+/// if there are no values to test.
 fn p_value_of_measured_shift(sample: &Sample) -> Option<f64> {
     let few: Vec<i64> = sample.measurements_to_compare().map(|value| to_sortable_thousandths(value.value)).collect();
     if few.is_empty() || sample.simulated.is_empty() {
@@ -119,7 +124,7 @@ fn p_value_of_measured_shift(sample: &Sample) -> Option<f64> {
     let moved = |by: i64| -> Vec<i64> {
         let move_one = |value: &Option<f64>| match value {
             Some(_) => to_sortable_thousandths(*value) + by,
-            None => NEVER,
+            None => NEVER_HAPPENED_SORT_KEY,
         };
         sample.simulated.iter().map(move_one).collect()
     };

@@ -104,9 +104,9 @@ fn as_integer(number: f64) -> Option<u64> {
 }
 
 fn parse_line(place: &str, text: &str) -> Result<Line, Problem> {
-    const FORMAT_HELP: &str =
+    const MEASUREMENT_FORMAT_HELP: &str =
         "each line must be one JSON object with `experiment`, `params`, `rep`, `loadavg` and `result`";
-    let problem = |what: String| Problem::new(place, what, FORMAT_HELP);
+    let problem = |what: String| Problem::new(place, what, MEASUREMENT_FORMAT_HELP);
     let value: Value = serde_json::from_str(text).map_err(|error| problem(format!("invalid JSON: {error}")))?;
     let Value::Object(mut object) = value else { return Err(problem("the line is not a JSON object".to_owned())) };
     let experiment = match object.remove("experiment") {

@@ -44,15 +44,16 @@ pub static MEASURED: [(&str, &str); 7] = [
     ("upgradeworkers.jsonl", include_str!("../../tests/measured/upgradeworkers.jsonl")),
 ];
 
-/// The measurement files of the 1.34.3 cluster. The length of [`MEASURED`] is part of its public type.
-static MEASURED_ON_1_34: &[(&str, &str)] = &[
+/// The measurement files of the Kubernetes 1.34.3 cluster. Kept apart from [`MEASURED`], whose array length is public
+/// API.
+static K8S_1_34_MEASUREMENT_FILES: &[(&str, &str)] = &[
     ("coredns.jsonl", include_str!("../../tests/measured/coredns.jsonl")),
     ("etcdset.jsonl", include_str!("../../tests/measured/etcdset.jsonl")),
 ];
 
 /// All bundled measurement files, as name and contents: [`MEASURED`] and those that were recorded later.
 pub fn bundled() -> impl Iterator<Item = (&'static str, &'static str)> {
-    MEASURED.iter().chain(MEASURED_ON_1_34).copied()
+    MEASURED.iter().chain(K8S_1_34_MEASUREMENT_FILES).copied()
 }
 
 /// One configuration of an experiment, with its repeated measurements on a real cluster.
@@ -60,8 +61,8 @@ pub struct Case {
     experiment: &'static Experiment,
     params: String,
     plan: Plan,
-    lines: Vec<Line>,
-    measured: Vec<Rows>,
+    measurements: Vec<Line>,
+    measured_metrics: Vec<Rows>,
 }
 
 /// Groups measurements by experiment and resulting scenario, and extracts their metrics. Lines that differ only in
@@ -85,7 +86,7 @@ pub fn cases(lines: Vec<Line>) -> Result<Vec<Case>, Unreadable> {
 pub fn known_cases(lines: Vec<Line>) -> Result<(Vec<Case>, Vec<Problem>), Unreadable> {
     let (cases, refused) = group_into_cases(lines);
     let (wrong, unknown): (Vec<_>, Vec<_>) =
-        refused.into_iter().partition(|why| matches!(why, UnusableMeasurement::Wrong(_)));
+        refused.into_iter().partition(|why| matches!(why, UnusableMeasurement::Invalid(_)));
     let told =
         |refused: Vec<UnusableMeasurement>| refused.into_iter().flat_map(UnusableMeasurement::into_problems).collect();
     if wrong.is_empty() { Ok((cases, told(unknown))) } else { Err(Unreadable(told(wrong))) }
@@ -98,33 +99,34 @@ fn group_into_cases(lines: Vec<Line>) -> (Vec<Case>, Vec<UnusableMeasurement>) {
             Ok((place, experiment, plan, rows)) => {
                 let params = params::format_params(&line.params);
                 let key = (place, plan.clone());
-                let new = || Case { experiment, params, plan, lines: Vec::new(), measured: Vec::new() };
+                let new = || Case { experiment, params, plan, measurements: Vec::new(), measured_metrics: Vec::new() };
                 let case = found.entry(key).or_insert_with(new);
-                case.lines.push(line);
-                case.measured.push(rows);
+                case.measurements.push(line);
+                case.measured_metrics.push(rows);
             }
             Err(why) => refused.push(why),
         }
     }
     // Sort by version. Measurements of the 1.20.2 cluster name no version, so they come first.
-    let key = |case: &Case| (case.lines[0].params.get("version").map(ToString::to_string), case.params.clone());
+    let key = |case: &Case| (case.measurements[0].params.get("version").map(ToString::to_string), case.params.clone());
     let mut cases: Vec<(usize, Case)> = found.into_iter().map(|((place, _), case)| (place, case)).collect();
     cases.sort_by_cached_key(|(place, case)| (*place, key(case)));
     (cases.into_iter().map(|(_, case)| case).collect(), refused)
 }
 
-/// The reason that a measurement cannot be used.
 enum UnusableMeasurement {
     /// The measurement names an unknown experiment or parameter.
-    Unknown(Vec<Problem>),
+    UnknownExperimentOrParam(Vec<Problem>),
     /// The measurement is invalid.
-    Wrong(Vec<Problem>),
+    Invalid(Vec<Problem>),
 }
 
 impl UnusableMeasurement {
     fn into_problems(self) -> Vec<Problem> {
         match self {
-            UnusableMeasurement::Unknown(problems) | UnusableMeasurement::Wrong(problems) => problems,
+            UnusableMeasurement::UnknownExperimentOrParam(problems) | UnusableMeasurement::Invalid(problems) => {
+                problems
+            }
         }
     }
 }
@@ -139,29 +141,30 @@ fn experiment_setup_and_metrics(
         // A near match is probably a typo, not an unsupported experiment. Make it an error, so the line is not skipped
         // unnoticed.
         return Err(match nearest(&measurement.experiment, names.iter().copied()) {
-            Some(meant) => UnusableMeasurement::Wrong(problem(format!("did you mean \"{meant}\"?"))),
-            None => {
-                UnusableMeasurement::Unknown(problem(format!("the available experiments are {}", names.join(", "))))
-            }
+            Some(meant) => UnusableMeasurement::Invalid(problem(format!("did you mean \"{meant}\"?"))),
+            None => UnusableMeasurement::UnknownExperimentOrParam(problem(format!(
+                "the available experiments are {}",
+                names.join(", ")
+            ))),
         });
     };
     let experiment = CATALOG[place];
     let params = Params::of(measurement);
-    let mut plan = (experiment.plan)(&params, measurement);
+    let mut plan = (experiment.build_plan)(&params, measurement);
     plan.overrides.extend(experiments::version_overrides(&params));
     let unknown = params.unknown_key_errors();
-    let rows = (experiment.measured)(measurement).map(|mut rows| {
+    let rows = (experiment.measured_metrics)(measurement).map(|mut rows| {
         requests::drop_stale_conntrack_metrics(measurement, &mut rows);
         rows
     });
     if let Some(problem) = experiments::check_result_keys(experiment, measurement) {
-        return Err(UnusableMeasurement::Wrong(vec![problem]));
+        return Err(UnusableMeasurement::Invalid(vec![problem]));
     }
     match (params.finish(), rows) {
         (Ok(()), Ok(rows)) => Ok((place, experiment, plan, rows)),
-        (Err(problems), Ok(_)) if problems == unknown => Err(UnusableMeasurement::Unknown(problems)),
+        (Err(problems), Ok(_)) if problems == unknown => Err(UnusableMeasurement::UnknownExperimentOrParam(problems)),
         (finished, rows) => {
-            Err(UnusableMeasurement::Wrong(finished.err().into_iter().flatten().chain(rows.err()).collect()))
+            Err(UnusableMeasurement::Invalid(finished.err().into_iter().flatten().chain(rows.err()).collect()))
         }
     }
 }
@@ -184,21 +187,22 @@ pub fn compare(cases: &[Case], public: bool, work: Work<'_>) -> Result<Fidelity,
 fn pair_measured_and_simulated(case: &Case, simulated: &[Rows], first_repetition: usize) -> Vec<Sample> {
     let mut names: Vec<&row::Row> = Vec::new();
     let mut seen = std::collections::BTreeSet::new();
-    for row in simulated.iter().take(1).chain(&case.measured).flat_map(|rows| &rows.0) {
+    for row in simulated.iter().take(1).chain(&case.measured_metrics).flat_map(|rows| &rows.0) {
         if seen.insert(row.name.as_str()) {
             names.push(row);
         }
     }
     let act = longest_measured_step_secs(case);
-    let names_version = case.lines.iter().any(|line| line.params.contains_key("version"));
+    let names_version = case.measurements.iter().any(|line| line.params.contains_key("version"));
     let own = if names_version { case.experiment.fitted_on_1_36 } else { &[] };
     let fitted: Vec<_> = case.experiment.fitted.iter().chain(own).collect();
     let sample = |row: &row::Row| {
         let fitted = fitted.iter().find(|(name, _)| *name == row.name).map(|(_, why)| *why);
-        let measured = case.lines.iter().zip(&case.measured).enumerate().filter_map(|(place, (line, rows))| {
-            let value = rows.find(&row.name)?.value;
-            Some(Measured { repetition: first_repetition + place, judged: line.is_judged(), value })
-        });
+        let measured =
+            case.measurements.iter().zip(&case.measured_metrics).enumerate().filter_map(|(place, (line, rows))| {
+                let value = rows.find(&row.name)?.value;
+                Some(Measured { repetition: first_repetition + place, judged: line.is_judged(), value })
+            });
         // A count that is missing from a simulated run is zero.
         let nothing = match row.unit {
             row::Unit::Count => Some(0.0),
@@ -221,7 +225,7 @@ fn pair_measured_and_simulated(case: &Case, simulated: &[Rows], first_repetition
 /// Returns the longest measured duration of the experiment's action or of any of its steps, among the measured runs
 /// that are tested.
 fn longest_measured_step_secs(case: &Case) -> Option<f64> {
-    let judged = case.lines.iter().zip(&case.measured).filter(|(line, _)| line.is_judged());
+    let judged = case.measurements.iter().zip(&case.measured_metrics).filter(|(line, _)| line.is_judged());
     let of_course = |row: &&row::Row| row.aspect == row::Aspect::Course && row.unit == row::Unit::Seconds;
     row::most(judged.flat_map(|(_, rows)| rows.0.iter().filter(of_course).filter_map(|row| row.value)))
 }
@@ -246,7 +250,7 @@ fn build_report(
         if families.last().is_none_or(|family| family.name != experiment.name) {
             families.push(Family { name: experiment.name, about: experiment.about, settings: Vec::new() });
         }
-        let repetitions = case.lines.iter().map(repetition_from_measurement).collect();
+        let repetitions = case.measurements.iter().map(repetition_from_measurement).collect();
         let setting = Setting { params: case.params.clone(), repetitions, rows };
         families
             .last_mut()

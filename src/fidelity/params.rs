@@ -11,16 +11,21 @@ use crate::config::nearest;
 
 /// A reader for one measurement's parameters. It tracks which keys were requested and collects errors.
 pub struct Params<'l> {
-    place: &'l str,
+    location: &'l str,
     values: &'l BTreeMap<String, Value>,
-    known: RefCell<BTreeSet<&'static str>>,
+    known_keys: RefCell<BTreeSet<&'static str>>,
     problems: RefCell<Vec<Problem>>,
 }
 
 impl<'l> Params<'l> {
     /// Creates a reader for the measurement's parameters.
     pub fn of(line: &'l Line) -> Params<'l> {
-        Params { place: &line.place, values: &line.params, known: RefCell::default(), problems: RefCell::default() }
+        Params {
+            location: &line.place,
+            values: &line.params,
+            known_keys: RefCell::default(),
+            problems: RefCell::default(),
+        }
     }
 
     /// Returns whether the parameter is present and not null.
@@ -84,7 +89,7 @@ impl<'l> Params<'l> {
     /// Records an error for an invalid parameter value.
     pub fn reject(&self, key: &str, value: &Value, help: String) {
         let what = format!("the parameter `{key}` cannot be {value}");
-        self.problems.borrow_mut().push(Problem::new(self.place, what, help));
+        self.problems.borrow_mut().push(Problem::new(self.location, what, help));
     }
 
     /// Records an error for an invalid string parameter.
@@ -95,13 +100,13 @@ impl<'l> Params<'l> {
     /// Returns the value of an experiment's parameter, and records the key so that it is not reported as unknown. Null
     /// is treated as absent.
     fn get(&self, key: &'static str) -> Option<&'l Value> {
-        self.known.borrow_mut().insert(key);
+        self.known_keys.borrow_mut().insert(key);
         self.values.get(key).filter(|value| !value.is_null())
     }
 
     /// Returns an error for each parameter that the experiment has not requested.
     pub fn unknown_key_errors(&self) -> Vec<Problem> {
-        let known = self.known.borrow();
+        let known = self.known_keys.borrow();
         let told = |key: &String| {
             let help = match nearest(key, known.iter().copied()) {
                 Some(meant) => format!("did you mean `{meant}`?"),
@@ -111,7 +116,7 @@ impl<'l> Params<'l> {
                     known.iter().copied().collect::<Vec<_>>().join(", ")
                 ),
             };
-            Problem::new(self.place, format!("the experiment has no parameter `{key}`"), help)
+            Problem::new(self.location, format!("the experiment has no parameter `{key}`"), help)
         };
         self.values.keys().filter(|key| !known.contains(key.as_str())).map(told).collect()
     }
@@ -138,15 +143,15 @@ pub fn format_params(params: &BTreeMap<String, Value>) -> String {
         Some(text) if !text.is_empty() => format!("{key} {text}"),
         Some(_) | None => format!("{key} {value}"),
     };
-    params.iter().map(one).collect::<Vec<_>>().join(SEPARATOR)
+    params.iter().map(one).collect::<Vec<_>>().join(PARAM_SEPARATOR)
 }
 
 /// Separates the parameters in the output of [`format_params`].
-const SEPARATOR: &str = ", ";
+const PARAM_SEPARATOR: &str = ", ";
 
 /// Returns the value of parameter `key` from a line that [`format_params`] formatted.
 pub(super) fn param_value_in_formatted_line<'t>(line: &'t str, key: &str) -> Option<&'t str> {
-    line.split(SEPARATOR).find_map(|part| part.strip_prefix(key)?.strip_prefix(' '))
+    line.split(PARAM_SEPARATOR).find_map(|part| part.strip_prefix(key)?.strip_prefix(' '))
 }
 
 #[cfg(test)]

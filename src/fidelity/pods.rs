@@ -32,7 +32,7 @@ pub(super) struct PodTimes {
 }
 
 /// Returns the lifecycle times of every pod that has an event at or after `action_time` in the trace.
-pub(super) fn simulated_times(trace: &Trace, action_time: Time) -> Vec<PodTimes> {
+pub(super) fn simulated_pod_times(trace: &Trace, action_time: Time) -> Vec<PodTimes> {
     let mut pods = BTreeMap::<PodId, PodTimes>::new();
     for record in trace.records.iter().filter(|record| record.at >= action_time) {
         let at = Some(record.at.since(action_time).as_secs_f64());
@@ -70,7 +70,7 @@ impl PodTimes {
 
 /// Appends the pod lifecycle metrics. `surge_pods` is the number of new pods created before the first old one is
 /// deleted: a rollout's surge, or zero for a drain.
-pub(super) fn append_metrics(pods: &[PodTimes], surge_pods: usize, rows: &mut Rows) {
+pub(super) fn append_pod_lifecycle_metrics(pods: &[PodTimes], surge_pods: usize, rows: &mut Rows) {
     let times = |of: fn(&PodTimes) -> Option<f64>| pods.iter().filter_map(of);
     let deletions = || times(|pod| pod.deleting);
     rows.seconds(Aspect::Pods, "first deletion", least(deletions()));
@@ -123,7 +123,7 @@ mod tests {
     fn endpoint_removal_before_pod_deletion_gives_a_negative_interval() {
         let mut rows_ = Rows::default();
         let pod = PodTimes { deleting: Some(72.651), ep_removed: Some(72.4), ..PodTimes::default() };
-        append_metrics(&[pod], 0, &mut rows_);
+        append_pod_lifecycle_metrics(&[pod], 0, &mut rows_);
         assert_eq!(rows_.find("deleted to endpoint off (mid)").and_then(|row| row.value), Some(-0.251));
         assert!(rows_.find("deleted to gone (mid)").is_none(), "nobody saw it");
     }

@@ -140,9 +140,9 @@ pub struct Figure {
     pub never: f64,
     /// The interquartile range of the simulated values.
     pub width: Option<f64>,
-    /// The largest acceptable `width`.
+    /// The largest acceptable `width` (interquartile range of the simulated values).
     pub width_limit: Option<f64>,
-    /// The two-sided p-value of the test that measured and simulated values have the same location.
+    /// The two-sided p-value of the Mann-Whitney test for a shift between the measured and simulated values.
     pub p: Option<f64>,
     /// The p-value after Holm's correction for the number of metrics.
     pub p_corrected: Option<f64>,
@@ -168,9 +168,9 @@ pub struct Coverage {
     pub of: u64,
     /// The expected number of values inside the interval if the model is correct.
     pub expected: f64,
-    /// The p-value for too few values in or near the interval.
+    /// The p-value of the test that too few measured values fall in or near the simulated interval.
     pub p_few: f64,
-    /// The p-value for too many values inside the interval.
+    /// The p-value of the test that too many measured values fall inside the simulated interval.
     pub p_many: f64,
     /// The smaller of `p_few` and `p_many`, corrected for the number of tests.
     pub p_corrected: f64,
@@ -194,7 +194,7 @@ pub struct Judgement {
 /// The result of comparing the simulator with one published report.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct PublicCase {
-    /// The name of the published report.
+    /// The name of the published incident or measurement that was reproduced.
     pub name: String,
     /// The behaviour that the published report describes.
     pub expected: String,
@@ -202,7 +202,7 @@ pub struct PublicCase {
     pub source: String,
     /// A description of the simulated results.
     pub simulated: String,
-    /// The acceptance criterion, in words.
+    /// The criterion that the simulated results must meet to match the published report, in words.
     pub asked: String,
     /// Whether the simulation meets the acceptance criterion.
     pub fits: bool,

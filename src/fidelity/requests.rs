@@ -19,25 +19,25 @@ use crate::observe::trace::{Record, Trace};
 use crate::sim::Outcome;
 use crate::world::messages::fact::{Fact, Loss};
 
-/// Name of the metric that counts successful requests.
-const SUCCESS_METRIC: &str = "ok";
+const SUCCESSFUL_REQUESTS_METRIC: &str = "ok";
 
 /// The kinds of request failure that the measuring client can distinguish.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum FailureKind {
     Refused,
-    Cut,
+    Reset,
     BlackHole,
     Other,
 }
 
 impl FailureKind {
-    const ALL: [FailureKind; 4] = [FailureKind::Refused, FailureKind::Cut, FailureKind::BlackHole, FailureKind::Other];
+    const ALL: [FailureKind; 4] =
+        [FailureKind::Refused, FailureKind::Reset, FailureKind::BlackHole, FailureKind::Other];
 
     const fn name(self) -> &'static str {
         match self {
             FailureKind::Refused => "refused",
-            FailureKind::Cut => "cut",
+            FailureKind::Reset => "cut",
             FailureKind::BlackHole => "black hole",
             FailureKind::Other => "lost otherwise",
         }
@@ -47,7 +47,7 @@ impl FailureKind {
     fn from_result_name(name: &str) -> FailureKind {
         match name {
             "refused" => FailureKind::Refused,
-            "reset" | "eof" => FailureKind::Cut,
+            "reset" | "eof" => FailureKind::Reset,
             "timeout" | "unreachable" => FailureKind::BlackHole,
             _ => FailureKind::Other,
         }
@@ -56,7 +56,7 @@ impl FailureKind {
     const fn from_loss(loss: Loss) -> FailureKind {
         match loss {
             Loss::Refused | Loss::NoEndpoint => FailureKind::Refused,
-            Loss::Reset => FailureKind::Cut,
+            Loss::Reset => FailureKind::Reset,
             Loss::BlackHole => FailureKind::BlackHole,
             Loss::Overload | Loss::StreamDropped | Loss::NoTarget | Loss::ServerError | Loss::Dns => FailureKind::Other,
         }
@@ -81,8 +81,8 @@ pub(super) struct ClientStats {
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct LostRequests {
     pub(super) count: u64,
-    pub(super) first: Option<f64>,
-    pub(super) last: Option<f64>,
+    pub(super) first_sent_at: Option<f64>,
+    pub(super) last_sent_at: Option<f64>,
 }
 
 impl LostRequests {
@@ -92,7 +92,8 @@ impl LostRequests {
             (held, new) => held.or(new),
         };
         self.count += count;
-        (self.first, self.last) = (pick(self.first, first, f64::min), pick(self.last, last, f64::max));
+        (self.first_sent_at, self.last_sent_at) =
+            (pick(self.first_sent_at, first, f64::min), pick(self.last_sent_at, last, f64::max));
     }
 }
 
@@ -114,7 +115,8 @@ pub(super) fn drop_stale_conntrack_metrics(measurement: &Line, rows: &mut Rows) 
     let says = |key: &str| measurement.params.contains_key(key);
     let opens = measurement.params.get("keepalive") == Some(&Value::Bool(false));
     if opens && says("version") && !says("ctflush") {
-        rows.0.retain(|row| row.name != SUCCESS_METRIC && !row.name.ends_with(FailureKind::BlackHole.name()));
+        rows.0
+            .retain(|row| row.name != SUCCESSFUL_REQUESTS_METRIC && !row.name.ends_with(FailureKind::BlackHole.name()));
     }
 }
 
@@ -158,14 +160,14 @@ fn send_time_range(record: &Record, since: Time, count: u64) -> (f64, f64) {
 }
 
 fn append_request_outcome_metrics(success_count: u64, lost: &BTreeMap<FailureKind, LostRequests>, rows: &mut Rows) {
-    rows.count(Aspect::Requests, SUCCESS_METRIC, success_count);
+    rows.count(Aspect::Requests, SUCCESSFUL_REQUESTS_METRIC, success_count);
     let of = |kind: FailureKind| lost.get(&kind).copied().unwrap_or_default();
     for kind in FailureKind::ALL.into_iter().filter(|kind| *kind != FailureKind::Other || of(*kind).count > 0) {
         rows.count(Aspect::Requests, kind.name(), of(kind).count);
     }
     for kind in FailureKind::ALL.into_iter().filter(|kind| *kind != FailureKind::Other) {
-        rows.seconds(Aspect::Losses, format!("first {}", kind.name()), of(kind).first);
-        rows.seconds(Aspect::Losses, format!("last {}", kind.name()), of(kind).last);
+        rows.seconds(Aspect::Losses, format!("first {}", kind.name()), of(kind).first_sent_at);
+        rows.seconds(Aspect::Losses, format!("last {}", kind.name()), of(kind).last_sent_at);
     }
 }
 
@@ -175,10 +177,10 @@ pub(super) struct LoadProfile {
     /// Requests per second.
     pub(super) rps: u64,
     /// The total time for which clients send.
-    pub(super) lasting: Span,
+    pub(super) duration: Span,
     /// Whether clients reuse keep-alive connections instead of opening one per request. `None` keeps the scenario's
     /// setting.
-    pub(super) kept: Option<bool>,
+    pub(super) uses_keep_alive: Option<bool>,
 }
 
 /// How long before the experiment's action the measuring client starts sending.
@@ -188,8 +190,8 @@ impl LoadProfile {
     /// Returns the overrides that give the client group at path `group_path` this load profile.
     pub(super) fn client_group_overrides(&self, group_path: &str, action_time: Span) -> Vec<String> {
         let from = action_time.saturating_sub(CLIENT_LEAD_TIME);
-        let (begin, end) = (from.as_nanos() / 1_000_000, (from + self.lasting).as_nanos() / 1_000_000);
-        let connections = self.kept.map(|kept| if kept { "kept-alive" } else { "new" });
+        let (begin, end) = (from.as_nanos() / 1_000_000, (from + self.duration).as_nanos() / 1_000_000);
+        let connections = self.uses_keep_alive.map(|kept| if kept { "kept-alive" } else { "new" });
         let mut overrides = vec![
             format!("{group_path}.rps=0"),
             format!("{group_path}.steps=[{{at=\"{begin}ms\",rps={}}},{{at=\"{end}ms\",rps=0}}]", self.rps),

@@ -1,4 +1,4 @@
-//! Metrics, called rows: the named values extracted from one real-cluster run or one simulated run.
+//! Metrics: the named values extracted from one real-cluster run or one simulated run. Each metric is a `Row`.
 
 use serde::Serialize;
 
@@ -23,7 +23,7 @@ pub enum Aspect {
     Losses,
     /// The timing of pod lifecycle events.
     Pods,
-    /// The progress of the operation, such as its duration and that of its steps.
+    /// The timing of the experiment's operation, such as its total duration and the duration of its steps.
     Course,
     /// The results of writes to etcd and to the Kubernetes API.
     Writes,

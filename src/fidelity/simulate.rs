@@ -58,7 +58,7 @@ pub enum Failed {
     /// The thread pool could not be created.
     #[error("cannot start worker threads: {0}")]
     Threads(String),
-    /// [`Work::stop`] was set.
+    /// The comparison was cancelled through [`Work::stop`].
     #[error("interrupted before all simulation runs finished")]
     Stopped,
 }
@@ -90,13 +90,13 @@ pub(super) fn simulate_cases(cases: &[Case], work: Work<'_>) -> Result<Vec<Vec<S
             place.insert(found?);
         }
         samples.push(pair_measured_and_simulated(case, &simulated[&(case.experiment.name, &case.plan)], repetitions));
-        repetitions += case.lines.len();
+        repetitions += case.measurements.len();
     }
     Ok(samples)
 }
 
 fn case_location(case: &Case) -> String {
-    case.lines.first().map(|line| line.place.clone()).unwrap_or_default()
+    case.measurements.first().map(|line| line.place.clone()).unwrap_or_default()
 }
 
 fn build_scenario(case: &Case) -> Result<Scenario, Failed> {
@@ -107,7 +107,7 @@ fn build_scenario(case: &Case) -> Result<Scenario, Failed> {
 
 fn run_seed(case: &Case, scenario: &Scenario, seed: u64, stop: Option<&AtomicBool>) -> Result<Rows, Failed> {
     match sim::run(scenario, seed, Watch { trace: true, stop, ..Watch::default() }) {
-        Ok(finished) => Ok((case.experiment.simulated)(&finished, &case.plan)),
+        Ok(finished) => Ok((case.experiment.simulated_metrics)(&finished, &case.plan)),
         Err(error @ sim::InternalError::NeverHealthy(_)) => {
             Err(Failed::NoScenario { place: case_location(case), why: error.to_string() })
         }

@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn allowed_simulated_spread_scales_with_measured_size_or_range_and_has_a_minimum() {
+    fn iqr_limit_scales_with_measured_median_or_range_and_has_a_minimum() {
         assert_eq!(limit(Unit::Seconds, &[12.0, 11.5, 13.0], None), Some(18.0));
         assert_eq!(limit(Unit::Seconds, &[2.0, 30.0, 1.0], None), Some(43.5));
         assert_eq!(limit(Unit::Seconds, &[-0.02, 0.01], None), Some(1.5));

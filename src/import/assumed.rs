@@ -8,17 +8,17 @@ use super::tables::{Origin, ScenarioTable, TomlLine, toml_string};
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Sources, Value, ValueKind, parse};
 
-const ASSUMED_HEADER: &str = "
+const ASSUMED_TABLE_HEADER_TEXT: &str = "
 # Assumptions that are tested with worse values. An entry stops applying once you
 # change the value above. If an assumed value is correct, delete its entry.
 [assumed]
 ";
-/// The scenario's default values for keys that the import does not write.
-const DEFAULT_START_UP: &str = "start_up = { uniform = [\"500ms\", \"2s\"] }";
-const DEFAULT_CONNECTIONS: &str = "connections = \"new\", idempotent = true";
+/// The scenario's default start-up time, which applies if the import writes no `start_up`.
+const DEFAULT_START_UP_TIME_TOML: &str = "start_up = { uniform = [\"500ms\", \"2s\"] }";
+const DEFAULT_CONNECTION_SETTINGS_TOML: &str = "connections = \"new\", idempotent = true";
 /// Pairs of a category in the scenario's `[assumed]` table and the workload key whose assumed value that category
 /// lists.
-const TOPIC_KEYS: [(&str, &str); 10] = [
+const ASSUMPTION_CATEGORY_AND_KEY_PAIRS: [(&str, &str); 10] = [
     ("catch-up", "replication.catch_up"),
     ("client-retry", "replication.client_retry"),
     ("copies", "replication.copies"),
@@ -58,13 +58,13 @@ impl Assumptions {
     }
 
     fn add_workload_assumptions(&mut self, name: &str, app: &ScenarioTable) {
-        for (topic, key) in TOPIC_KEYS {
+        for (topic, key) in ASSUMPTION_CATEGORY_AND_KEY_PAIRS {
             if let Some(row) = find_assumed_line(app, key) {
                 self.add_assumption(topic, format_assignment(row), Some(toml_string(name)));
             }
         }
         let mut has_clients = app.has_key("router");
-        for row in app.rows.iter().filter(|row| matches!(row.origin, Origin::Guessed(_))) {
+        for row in app.lines.iter().filter(|row| matches!(row.origin, Origin::Guessed(_))) {
             let Some(path) = row.key.strip_prefix("traffic.") else { continue };
             // A client group is one inline table, unless the user's facts file has set some of its keys.
             let (group, key) = path.split_once('.').unwrap_or((path, ""));
@@ -81,11 +81,11 @@ impl Assumptions {
                 self.add_assumption("request-rate", format!("rps = {rps}"), subject.clone());
             }
             if assumes_connections {
-                self.add_assumption("keep-alive", DEFAULT_CONNECTIONS.to_owned(), subject);
+                self.add_assumption("keep-alive", DEFAULT_CONNECTION_SETTINGS_TOML.to_owned(), subject);
             }
         }
         if has_clients && !app.has_key("start_up") {
-            self.add_assumption("start-up", DEFAULT_START_UP.to_owned(), Some(toml_string(name)));
+            self.add_assumption("start-up", DEFAULT_START_UP_TIME_TOML.to_owned(), Some(toml_string(name)));
         }
     }
 }
@@ -102,7 +102,7 @@ pub(super) fn render_assumptions_toml(tables: &[ScenarioTable]) -> String {
             entries.add_assumption("strategy", format_assignment(name), None);
         }
     }
-    let mut text = if entries.0.is_empty() { String::new() } else { ASSUMED_HEADER.to_owned() };
+    let mut text = if entries.0.is_empty() { String::new() } else { ASSUMED_TABLE_HEADER_TEXT.to_owned() };
     let entry = |(values, subjects): (&String, &Vec<String>)| match subjects.is_empty() {
         true => format!("{{ {values} }}"),
         false => format!("{{ {values}, of = {} }}", super::tables::toml_array(subjects.iter().cloned())),
@@ -114,7 +114,7 @@ pub(super) fn render_assumptions_toml(tables: &[ScenarioTable]) -> String {
 }
 
 fn find_line_with_key<'t>(table: &'t ScenarioTable, key: &str) -> Option<&'t TomlLine> {
-    table.rows.iter().find(|row| row.key == key)
+    table.lines.iter().find(|row| row.key == key)
 }
 
 fn find_assumed_line<'t>(table: &'t ScenarioTable, key: &str) -> Option<&'t TomlLine> {
@@ -127,9 +127,9 @@ fn format_assignment(row: &TomlLine) -> String {
 }
 
 /// Returns the value of `key` in the inline table that is the value of a scenario line, as TOML.
-fn inline_table_value(row: &TomlLine, key: &str) -> Option<String> {
+fn inline_table_value(line: &TomlLine, key: &str) -> Option<String> {
     let mut sources = Sources::new();
-    let id = sources.add("row", &format!("row = {}", row.value));
+    let id = sources.add("row", &format!("row = {}", line.value));
     let parsed = parse(&sources, id, &Diagnostics::new());
     let Value { kind: ValueKind::Table(table), .. } = parsed.get("row")? else { return None };
     table.get(key).map(printed_value)

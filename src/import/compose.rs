@@ -27,12 +27,12 @@ use crate::base::Version;
 pub(super) struct ScenarioDraft {
     pub(super) tables: Vec<ScenarioTable>,
     pub(super) messages: Vec<Message>,
-    pub(super) apps: usize,
-    pub(super) machines: u32,
+    pub(super) workload_count: usize,
+    pub(super) node_count: u32,
     pub(super) workloads: Vec<Workload>,
-    pub(super) places: Vec<(String, String)>,
+    pub(super) workload_locations: Vec<(String, String)>,
     /// `NAMESPACE/NAME` of each workload.
-    pub(super) names: Vec<String>,
+    pub(super) workload_names: Vec<String>,
     /// The Kubernetes version before the upgrade.
     pub(super) version: Version,
 }
@@ -42,48 +42,60 @@ pub(super) fn build_scenario(
     objects: &[Object<'_>],
     plan: &UpgradeRequest<'_>,
     profiles: &Profiles,
-    place: &dyn Fn(YamlRef<'_>) -> String,
+    format_location: &dyn Fn(YamlRef<'_>) -> String,
     inspect: InspectInputFn<'_>,
 ) -> ScenarioDraft {
     let mut cluster = cluster::read_cluster(objects);
-    let (mut apps, mut messages) = workloads::find_workloads(objects, place);
+    let (mut apps, mut messages) = workloads::find_workloads(objects, format_location);
     // Collects the unsupported fields and other unsimulated input that belong to no workload.
-    let mut general = ScenarioTable { lost: std::mem::take(&mut cluster.lost), ..ScenarioTable::new("[cluster]") };
-    general.gaps = custom_resources::unsimulated_operator_gaps(objects, &apps);
+    let mut general = ScenarioTable {
+        unsupported_fields: std::mem::take(&mut cluster.unsupported_fields),
+        ..ScenarioTable::new("[cluster]")
+    };
+    general.unsimulated_inputs = custom_resources::unsimulated_operator_gaps(objects, &apps);
     let operated = operator_workloads::find_operator_workloads(objects, &apps);
     add_operator_workloads(&mut apps, operated);
     messages.extend(profiles.unused_profile_warnings(&apps));
     let lookup = ObjectIndex::new(objects);
     add_per_workload_settings(&mut apps, &lookup, cluster.version.as_ref().map(|version| version.value));
-    let mut products = profiles.detect_installed_products(objects, &apps, &lookup, place);
+    let mut products = profiles.detect_installed_products(objects, &apps, &lookup, format_location);
     messages.append(&mut products.warnings);
-    let services = services::resolve_services(objects, &mut apps, &lookup, &products.role_services);
-    addons::add_addon_keys(&mut apps, &services, &lookup, profiles);
-    scaling::apply_autoscalers(&mut apps, &services, objects, &mut general.lost);
-    let mut warn = |at: YamlRef<'_>, text| messages.push(Message::warning(code::DOUBTFUL, place(at), text));
+    let services = services::resolve_services(objects, &mut apps, &lookup, &products.workloads_by_role_service);
+    addons::mark_network_addon_workloads(&mut apps, &services, &lookup, profiles);
+    scaling::apply_autoscalers(&mut apps, &services, objects, &mut general.unsupported_fields);
+    let mut warn = |at: YamlRef<'_>, text| messages.push(Message::warning(code::DOUBTFUL, format_location(at), text));
     let budgets =
         pdbs::import_pdbs(&mut apps, &products.pdbs_not_managed_by_operator(objects), &mut general, &mut warn);
-    let context =
-        ClientImportContext { objects, lookup: &lookup, profiles, cloud: clouds::detect_cloud(&lookup, plan.strategy) };
+    let context = ClientImportContext {
+        objects,
+        object_index: &lookup,
+        profiles,
+        cloud: clouds::detect_cloud(&lookup, plan.strategy),
+    };
     let mut needs_clients = clients::import_clients_and_balancers(&mut apps, &services, &context, &mut general);
     let facts = plan.facts.map(|facts| FactsByWorkload::new(facts, &apps, &mut messages));
     needs_clients |= facts.as_ref().is_some_and(|facts| facts.apply_client_overrides(&mut apps, &mut messages));
     fields::report_unsupported_fields(objects, &mut apps, &services, &mut general);
     apps.iter_mut().for_each(probes::add_probe_keys);
-    role_evidence::add_role_keys(&mut apps, &services, &lookup);
-    let context = TerminationContext { lookup: &lookup, profiles, version: start_version(&cluster, plan).value, place };
+    role_evidence::add_inferred_workload_roles(&mut apps, &services, &lookup);
+    let context = TerminationContext {
+        object_index: &lookup,
+        profiles,
+        version: start_version(&cluster, plan).value,
+        format_location,
+    };
     messages.extend(termination::add_termination_keys(&mut apps, &services, &context));
     products.add_replication_settings(&mut apps);
     facts.iter().for_each(|facts| facts.apply_start_and_stop_overrides(&mut apps, &mut messages));
-    let mut webhooks = webhooks::build_webhook_tables(objects, &apps, &services, &mut general.lost);
+    let mut webhooks = webhooks::build_webhook_tables(objects, &apps, &services, &mut general.unsupported_fields);
     products.add_eviction_webhook_settings(&mut webhooks, &mut apps, &mut general);
-    let runs_on_masters = cluster.masters.as_ref().is_some_and(|masters| masters.schedulable.is_some());
+    let runs_on_masters = cluster.control_plane.as_ref().is_some_and(|masters| masters.allocatable.is_some());
     node_sizing::estimate_node_pools(&mut cluster.pools, &apps, runs_on_masters);
     cluster::karpenter_settings(&mut cluster.pools, objects);
     let strategy = upgrade_plan::build_strategy_table(&mut cluster, plan);
     let version = start_version(&cluster, plan).value;
     let inventory = NodeInventory::from_cluster(&cluster, &apps, version);
-    let quotas = quotas::quota_tables_by_namespace(objects, &apps, &mut general.gaps);
+    let quotas = quotas::quota_tables_by_namespace(objects, &apps, &mut general.unsimulated_inputs);
     products.add_initial_leaders(&mut apps, &inventory);
     affinity::add_affinity_keys(&mut apps, objects, &inventory);
     for app in &mut apps {
@@ -96,25 +108,44 @@ pub(super) fn build_scenario(
     let machines = node_count(&cluster);
     let cluster_table = build_cluster_table(&cluster, plan, &inventory, general);
     let mut tables = vec![upgrade_plan::top_level_scenario_table(&cluster), cluster_table];
-    tables.extend(cluster.pools.iter().map(|pool| build_node_pool_table(pool, &inventory, !cluster.actors.is_empty())));
+    tables.extend(
+        cluster.pools.iter().map(|pool| build_node_pool_table(pool, &inventory, !cluster.actor_tables.is_empty())),
+    );
     tables.extend(needs_clients.then(client_node_pool_table));
     tables.extend(cluster::build_subnet_toml_tables(&cluster));
-    inspect(&ResolvedInput { objects, lookup: &lookup, apps: &apps, services: &services, budgets: &budgets, version });
+    inspect(&ResolvedInput {
+        objects,
+        object_index: &lookup,
+        apps: &apps,
+        services: &services,
+        shared_pdb_tables: &budgets,
+        current_version: version,
+    });
     let (count, workloads) = (apps.len(), workload::summarize_workloads(&apps, &services));
-    let places = apps.iter().map(|app| (app.name.clone(), place(app.object.at))).collect();
+    let places = apps.iter().map(|app| (app.name.clone(), format_location(app.object.yaml))).collect();
     let names = apps.iter().map(|app| format!("{}/{}", app.object.namespace, app.object.name)).collect();
     tables.extend(apps.into_iter().map(|app| app.table));
     tables.extend(budgets.into_iter().chain(quotas.into_iter().map(|(_, table)| table)).chain(webhooks));
-    tables.extend(std::mem::take(&mut cluster.actors).into_iter().chain([strategy]));
-    ScenarioDraft { tables, messages, apps: count, machines, workloads, places, names, version }
+    tables.extend(std::mem::take(&mut cluster.actor_tables).into_iter().chain([strategy]));
+    ScenarioDraft {
+        tables,
+        messages,
+        workload_count: count,
+        node_count: machines,
+        workloads,
+        workload_locations: places,
+        workload_names: names,
+        version,
+    }
 }
 
 fn node_count(cluster: &Cluster) -> u32 {
     let workers = cluster.pools.iter().filter_map(|pool| Some(pool.count.as_ref()?.value)).sum::<u32>();
-    workers + cluster.masters.as_ref().map_or(0, |masters| masters.count.value)
+    workers + cluster.control_plane.as_ref().map_or(0, |masters| masters.count.value)
 }
 
-/// Adds the keys of each workload that depend on no other workload. `version` is the cluster's, if the input shows it.
+/// Adds the scenario settings of each workload that depend on no other workload. `version` is the cluster's Kubernetes
+/// version, if known.
 fn add_per_workload_settings<'a>(apps: &mut [App<'a>], lookup: &ObjectIndex<'a>, version: Option<Version>) {
     for app in apps {
         add_workload_kind_keys(app);
@@ -128,7 +159,7 @@ fn add_per_workload_settings<'a>(apps: &mut [App<'a>], lookup: &ObjectIndex<'a>,
 
 /// Returns a warning if there are workloads but no workload has simulated clients.
 fn no_traffic_warning(apps: &[App<'_>]) -> Option<Message> {
-    let has_traffic = apps.iter().any(|app| app.table.rows.iter().any(|row| row.key.starts_with("traffic.")));
+    let has_traffic = apps.iter().any(|app| app.table.lines.iter().any(|row| row.key.starts_with("traffic.")));
     let text = "no workload receives traffic from a load balancer, an Ingress or another workload, so the simulation \
         cannot detect dropped requests";
     let help = "include your Service and Ingress manifests, or add `traffic` to an `[app.NAME]` table in the scenario";
@@ -141,30 +172,30 @@ fn add_operator_workloads<'a>(apps: &mut Vec<App<'a>>, operator_workloads: Vec<A
         &apps.iter().map(|app| app.name.as_str()).collect::<Vec<_>>(),
     );
     for mut app in operator_workloads {
-        let kind = format!("{}-{}", app.object.word.to_lowercase(), app.object.name);
+        let kind = format!("{}-{}", app.object.kind_name.to_lowercase(), app.object.name);
         app.name = names.allocate_first_unused(&[&kind]);
         app.table = ScenarioTable::new(format!("[app.{}]", app.name));
-        app.table.object = Some(format!("{} {}/{}", app.object.word, app.object.namespace, app.object.name));
+        app.table.object = Some(format!("{} {}/{}", app.object.kind_name, app.object.namespace, app.object.name));
         apps.push(app);
     }
 }
 
 fn add_workload_kind_keys(app: &mut App<'_>) {
-    if app.shape != WorkloadKind::Deployment {
-        let spot = app.object.at.get("kind").unwrap_or(app.object.at).location();
-        app.table.add_from_input("kind", toml_string(app.shape.as_str()), spot);
+    if app.workload_kind != WorkloadKind::Deployment {
+        let spot = app.object.yaml.get("kind").unwrap_or(app.object.yaml).location();
+        app.table.add_from_input("kind", toml_string(app.workload_kind.as_str()), spot);
     }
 }
 
 /// Inserts `replicas` at the top of the workload's table. Call this function last, because an autoscaler can change the
 /// count.
 fn insert_replicas_key(app: &mut App<'_>) {
-    if app.shape == WorkloadKind::DaemonSet {
+    if app.workload_kind == WorkloadKind::DaemonSet {
         return;
     }
     let (after, mut table) = (usize::from(app.table.has_key("kind")), ScenarioTable::new(""));
     table.add_sourced_number("replicas", &app.replicas);
-    app.table.rows.splice(after..after, table.rows);
+    app.table.lines.splice(after..after, table.lines);
 }
 
 fn build_cluster_table(
@@ -174,22 +205,22 @@ fn build_cluster_table(
     mut table: ScenarioTable,
 ) -> ScenarioTable {
     upgrade_plan::add_version_keys(&mut table, cluster, request);
-    match &cluster.masters {
+    match &cluster.control_plane {
         Some(masters) => {
             table.add_sourced_number(
                 "control_plane.replicas",
                 &Sourced { value: masters.count.value.clamp(1, 9), origin: masters.count.origin.clone() },
             );
-            if let Some(zones) = &masters.zones {
+            if let Some(zones) = &masters.zone_count {
                 table.add_sourced_number(
                     "control_plane.zones",
                     &Sourced { value: zones.value.clamp(1, 9), origin: zones.origin.clone() },
                 );
             }
-            if let Some(size) = &masters.schedulable {
-                table.add_from_input("control_plane.schedulable", true, size.spot);
-                table.add_sourced_number("control_plane.cpu", &size.cpu);
-                table.add_sourced_number("control_plane.memory", &size.memory);
+            if let Some(size) = &masters.allocatable {
+                table.add_from_input("control_plane.schedulable", true, size.location);
+                table.add_sourced_number("control_plane.cpu", &size.millicores);
+                table.add_sourced_number("control_plane.memory", &size.memory_mib);
             }
         }
         None => table.add_assumed(
@@ -200,7 +231,7 @@ fn build_cluster_table(
     }
     inventory.add_control_plane_keys(cluster, &mut table);
     table.add_assumed("allow_pending_pods", true, "a pod that fits on no node stays Pending, as in Kubernetes");
-    table.rows.extend(cluster.settings.iter().cloned());
+    table.lines.extend(cluster.settings.iter().cloned());
     table
 }
 
@@ -209,11 +240,11 @@ fn build_node_pool_table(pool: &NodePool, inventory: &NodeInventory, has_autosca
     table.add_line(
         "name",
         toml_string(&pool.name),
-        pool.named.map_or_else(|| Origin::assumed("no node pool found in the input"), Origin::Taken),
+        pool.defined_at.map_or_else(|| Origin::assumed("no node pool found in the input"), Origin::Taken),
     );
     let rows = [
         ("count", &pool.count),
-        ("zones", &pool.zones),
+        ("zones", &pool.zone_count),
         ("cpu", &pool.cpu),
         ("memory", &pool.memory),
         ("max_pods", &pool.max_pods),
@@ -223,17 +254,17 @@ fn build_node_pool_table(pool: &NodePool, inventory: &NodeInventory, has_autosca
             table.add_sourced_number(key, known);
         }
     }
-    if let Some((least, most, spot)) = pool.range.filter(|_| has_autoscaler) {
+    if let Some((least, most, spot)) = pool.autoscaling_range.filter(|_| has_autoscaler) {
         table.add_from_input("min_size", least, spot);
         table.add_from_input("max_size", most, spot);
     }
     inventory.add_pool_labels_taints_and_nodes(pool, &mut table);
-    if let Some(spot) = pool.unbalanced {
+    if let Some(spot) = pool.lb_exclusion_location {
         table.add_from_input("in_load_balancer", false, spot);
     }
-    table.rows.extend(pool.rows.iter().cloned());
-    table.lost.clone_from(&pool.lost);
-    table.gaps.clone_from(&pool.gaps);
+    table.lines.extend(pool.lines.iter().cloned());
+    table.unsupported_fields.clone_from(&pool.unsupported_fields);
+    table.unsimulated_inputs.clone_from(&pool.unsimulated_inputs);
     table
 }
 

@@ -11,7 +11,7 @@ use super::read::Files;
 use super::sniff::is_truncated_manifest_header;
 use super::tree::{YamlRef, YamlValue};
 use super::{unrendered, values};
-use crate::base::ColdSort;
+use crate::base::DynSort;
 
 /// Built-in kinds that affect an upgrade, each with its current `apiVersion`.
 const CORE_KINDS: [(&str, &str); 11] = [
@@ -31,29 +31,32 @@ const CORE_KINDS: [(&str, &str); 11] = [
 /// The kinds of the API groups `apps` and `policy` that are not in [`CORE_KINDS`].
 const OTHER_APPS_AND_POLICY_KINDS: [&str; 3] = ["ControllerRevision", "PodSecurityPolicy", "Eviction"];
 
-const RESTORE_HELP: &str = "add the missing field, or restore the file if it is truncated";
+const MISSING_FIELD_HELP_TEXT: &str = "add the missing field, or restore the file if it is truncated";
 
 /// Reports the documents of one file that have a missing or wrong `apiVersion`, `kind` or name.
 pub(super) fn check_api_version_kind_and_name(file: &FlattenedObjects<'_>, files: &Files) -> Vec<Message> {
     let has_objects = !file.objects.is_empty();
-    let fragments = file.fragments.iter().filter_map(|at| {
+    let fragments = file.untyped_documents.iter().filter_map(|at| {
         let text = truncated_document_problem(*at, has_objects)?;
         let help = "every object needs `apiVersion`, `kind` and `metadata` once, spelled in this case; check for a \
                     truncated file or a misplaced `---`";
         Some((*at, Message::error(code::DAMAGED, files.format_location(*at), text).with_help(help)))
     });
     let objects = file.objects.iter().filter_map(|object| {
-        let place = || files.format_location(object.at);
+        let place = || files.format_location(object.yaml);
         if is_nameless(object) {
-            let text = format!("this `{}` object has no `metadata.name`", object.word);
-            return Some((object.at, Message::error(code::DAMAGED, place(), text).with_help(RESTORE_HELP)));
+            let text = format!("this `{}` object has no `metadata.name`", object.kind_name);
+            return Some((
+                object.yaml,
+                Message::error(code::DAMAGED, place(), text).with_help(MISSING_FIELD_HELP_TEXT),
+            ));
         }
         let help = suggest_api_version_or_kind_fix(object)?;
-        let text = format!("Kubernetes has no kind `{}` in `{}`", object.word, object.api);
-        Some((object.at, Message::error(code::DAMAGED, place(), text).with_help(help)))
+        let text = format!("Kubernetes has no kind `{}` in `{}`", object.kind_name, object.api_version);
+        Some((object.yaml, Message::error(code::DAMAGED, place(), text).with_help(help)))
     });
     let mut errors: Vec<(YamlRef<'_>, Message)> = fragments.chain(objects).collect();
-    errors.cold_sort_by_key(|(at, _)| at.location());
+    errors.dyn_sort_by_key(|(at, _)| at.location());
     errors.into_iter().map(|(_, error)| error).collect()
 }
 
@@ -92,13 +95,13 @@ fn starts_with_lowercase(text: &str) -> bool {
 
 /// Whether an object lacks a name that it needs. Configuration files such as a kubeconfig have none.
 fn is_nameless(object: &Object<'_>) -> bool {
-    if !object.name.is_empty() || object.at.get("metadata.generateName").is_some() {
+    if !object.name.is_empty() || object.yaml.get("metadata.generateName").is_some() {
         return false;
     }
     let is_built_in = CORE_KINDS.iter().any(|(_, api)| api_group(api) == object.api_group());
     let only_header =
-        object.at.map_entries().all(|(key, _)| matches!(key, "apiVersion" | "kind" | "metadata" | "items"));
-    is_built_in && (only_header || CORE_KINDS.iter().any(|(kind, _)| *kind == object.word))
+        object.yaml.map_entries().all(|(key, _)| matches!(key, "apiVersion" | "kind" | "metadata" | "items"));
+    is_built_in && (only_header || CORE_KINDS.iter().any(|(kind, _)| *kind == object.kind_name))
 }
 
 fn api_group(api_version: &str) -> &str {
@@ -107,10 +110,10 @@ fn api_group(api_version: &str) -> &str {
 
 /// Suggests a fix if the API server would not recognize the combination of `apiVersion` and `kind`.
 fn suggest_api_version_or_kind_fix(object: &Object<'_>) -> Option<String> {
-    let meant = CORE_KINDS.into_iter().find(|(kind, _)| kind.eq_ignore_ascii_case(object.word));
+    let meant = CORE_KINDS.into_iter().find(|(kind, _)| kind.eq_ignore_ascii_case(object.kind_name));
     let Some((kind, api)) = meant else {
         let is_unknown =
-            matches!(object.api_group(), "apps" | "policy") && !OTHER_APPS_AND_POLICY_KINDS.contains(&object.word);
+            matches!(object.api_group(), "apps" | "policy") && !OTHER_APPS_AND_POLICY_KINDS.contains(&object.kind_name);
         return is_unknown.then(|| "check the spelling of `kind`".to_owned());
     };
     // The group of a custom resource always contains a dot, and it may reuse a name such as `Service`.
@@ -132,19 +135,20 @@ pub(super) fn remove_incomplete_objects(objects: &mut Vec<Object<'_>>, files: &F
             .find(|object| first_missing_required_field(object, files).is_none() && !looks_like_merge_patch(object));
         for object in copies {
             let missing = first_missing_required_field(object, files);
-            let has_base = base.is_some_and(|base| base.at.file != object.at.file);
-            let may_be_patch = match files.kustomize_role(object.at) {
+            let has_base = base.is_some_and(|base| base.yaml.file_index != object.yaml.file_index);
+            let may_be_patch = match files.kustomize_role(object.yaml) {
                 KustomizeRole::Overlaid { is_resource, .. } => !is_resource,
-                KustomizeRole::Standalone | KustomizeRole::Patch | KustomizeRole::Advice => has_base,
+                KustomizeRole::Standalone | KustomizeRole::Patch | KustomizeRole::WrittenByAdvise => has_base,
             };
             if may_be_patch && (missing.is_some() || has_base && looks_like_merge_patch(object)) {
-                if patch_files.insert(object.at.file) {
-                    messages.push(unrendered::stray_kustomize_patch_warning(&files.format_location(object.at)));
+                if patch_files.insert(object.yaml.file_index) {
+                    messages.push(unrendered::stray_kustomize_patch_warning(&files.format_location(object.yaml)));
                 }
             } else if let Some(field) = missing {
                 let text = format!("{} is incomplete: it has no {field}", object.display_name());
-                let help = format!("{RESTORE_HELP}; if it is a kustomize patch, build the kustomization first");
-                messages.push(Message::error(code::DAMAGED, files.format_location(object.at), text).with_help(help));
+                let help =
+                    format!("{MISSING_FIELD_HELP_TEXT}; if it is a kustomize patch, build the kustomization first");
+                messages.push(Message::error(code::DAMAGED, files.format_location(object.yaml), text).with_help(help));
             } else {
                 kept.push(*object);
             }
@@ -156,11 +160,11 @@ pub(super) fn remove_incomplete_objects(objects: &mut Vec<Object<'_>>, files: &F
 
 /// Returns the first required field that the object lacks.
 fn first_missing_required_field(object: &Object<'_>, files: &Files) -> Option<&'static str> {
-    let at = object.at;
-    // The API server accepted a live object, and kubectl prints `status` last.
+    let at = object.yaml;
+    // An object with a `status` is complete: the API server accepted it, and kubectl prints `status` last.
     let is_live = at.field("status").is_some_and(|status| status.map_entries().next().is_some());
-    let needs_spec = is_workload_kind(object.kind) || CORE_KINDS.iter().any(|(kind, _)| *kind == object.word);
-    if is_live || !needs_spec || matches!(object.kind, Kind::Node | Kind::Other | Kind::Idle) {
+    let needs_spec = is_workload_kind(object.kind) || CORE_KINDS.iter().any(|(kind, _)| *kind == object.kind_name);
+    if is_live || !needs_spec || matches!(object.kind, Kind::Node | Kind::Other | Kind::Irrelevant) {
         return None;
     }
     if at.field("spec").is_none() {
@@ -175,8 +179,9 @@ fn first_missing_required_field(object: &Object<'_>, files: &Files) -> Option<&'
     // truncation.
     let last = last_leaf_value(at);
     let end = files.end_of_block_yaml_file(at).filter(|end| end.line <= last.node.line)?;
-    if object.kind == Kind::Budget {
-        // The API server accepts a PodDisruptionBudget without a selector or a limit, so a complete last line passes.
+    if object.kind == Kind::Pdb {
+        // A PodDisruptionBudget is valid without a selector or a limit, so treat it as truncated only if the file's
+        // last line is incomplete.
         return if end.has_final_newline && !last.node.is_null() { None } else { missing_pdb_field(at) };
     }
     if object.kind == Kind::Service {
@@ -187,7 +192,7 @@ fn first_missing_required_field(object: &Object<'_>, files: &Files) -> Option<&'
     let last_container =
         containers(object).last().filter(|container| last_leaf_value(*container).location() == last.location())?;
     // OpenShift fills in the image of a DeploymentConfig from a trigger.
-    (last_container.field("image").is_none() && object.word != "DeploymentConfig")
+    (last_container.field("image").is_none() && object.kind_name != "DeploymentConfig")
         .then_some("`image` in its last container")
 }
 
@@ -204,7 +209,7 @@ fn missing_pdb_field(yaml: YamlRef<'_>) -> Option<&'static str> {
 }
 
 fn containers<'a>(object: &Object<'a>) -> impl Iterator<Item = YamlRef<'a>> {
-    object.at.items_at(if object.kind == Kind::Pod { "spec.containers" } else { "spec.template.spec.containers" })
+    object.yaml.items_at(if object.kind == Kind::Pod { "spec.containers" } else { "spec.template.spec.containers" })
 }
 
 /// The last scalar or empty collection in a tree.
@@ -219,10 +224,10 @@ fn last_leaf_value(yaml: YamlRef<'_>) -> YamlRef<'_> {
 
 /// Whether an object omits fields that a strategic merge patch typically leaves to its base.
 fn looks_like_merge_patch(object: &Object<'_>) -> bool {
-    let lacks_selector = object.at.get("spec.selector").is_none();
+    let lacks_selector = object.yaml.get("spec.selector").is_none();
     if !is_workload_kind(object.kind) {
-        return matches!(object.kind, Kind::Service | Kind::Budget) && lacks_selector;
+        return matches!(object.kind, Kind::Service | Kind::Pdb) && lacks_selector;
     }
-    let lacks_labels = object.kind != Kind::Pod && object.at.get("spec.template.metadata.labels").is_none();
+    let lacks_labels = object.kind != Kind::Pod && object.yaml.get("spec.template.metadata.labels").is_none();
     lacks_selector && lacks_labels || containers(object).any(|container| container.field("image").is_none())
 }

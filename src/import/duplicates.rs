@@ -10,7 +10,7 @@ use super::message::{Message, code};
 use super::objects::Object;
 use super::read::Files;
 use super::tree::{YamlRef, YamlValue};
-use crate::base::CollectMap;
+use crate::base::CollectBTreeMap;
 use crate::config::code as config_code;
 
 /// Fields that change between two exports of the same live object although the object does not.
@@ -21,7 +21,7 @@ pub(super) fn merge_duplicate_objects(objects: &mut Vec<Object<'_>>, files: &Fil
     let (mut kept, mut messages) = (Vec::new(), Vec::new());
     for copies in objects.chunk_by(|a, b| a.identity() == b.identity()) {
         // Objects without a name are distinct, except that a cluster has only one kubeadm ClusterConfiguration.
-        if copies[0].name.is_empty() && copies[0].word != "ClusterConfiguration" {
+        if copies[0].name.is_empty() && copies[0].kind_name != "ClusterConfiguration" {
             kept.extend(copies);
             continue;
         }
@@ -39,9 +39,9 @@ pub(super) fn merge_duplicate_objects(objects: &mut Vec<Object<'_>>, files: &Fil
             let text = format!(
                 "skipped this kustomize variant of {}; using the definition at {}",
                 other.display_name(),
-                files.format_location(used.at)
+                files.format_location(used.yaml)
             );
-            messages.push(Message::warning(code::DOUBTFUL, files.format_location(other.at), text));
+            messages.push(Message::warning(code::DOUBTFUL, files.format_location(other.yaml), text));
         }
         kept.push(*used);
     }
@@ -50,16 +50,16 @@ pub(super) fn merge_duplicate_objects(objects: &mut Vec<Object<'_>>, files: &Fil
 }
 
 fn kustomize_overlay_directory<'f>(object: &Object<'_>, files: &'f Files) -> Option<&'f Path> {
-    match files.kustomize_role(object.at) {
+    match files.kustomize_role(object.yaml) {
         KustomizeRole::Overlaid { folder, .. } => Some(folder),
-        KustomizeRole::Standalone | KustomizeRole::Patch | KustomizeRole::Advice => None,
+        KustomizeRole::Standalone | KustomizeRole::Patch | KustomizeRole::WrittenByAdvise => None,
     }
 }
 
 fn conflicting_definition_error(first: &Object<'_>, second: &Object<'_>, files: &Files) -> Message {
-    let place = files.format_location(second.at);
-    let text = format!("{} has a different definition at {}", second.display_name(), files.format_location(first.at));
-    if second.kind == Kind::Idle {
+    let place = files.format_location(second.yaml);
+    let text = format!("{} has a different definition at {}", second.display_name(), files.format_location(first.yaml));
+    if second.kind == Kind::Irrelevant {
         return Message::warning(config_code::DUPLICATE, place, format!("{text}; neither affects an upgrade"));
     }
     Message::error(config_code::DUPLICATE, place, text)
@@ -69,12 +69,14 @@ fn conflicting_definition_error(first: &Object<'_>, second: &Object<'_>, files: 
 /// Whether two objects with the same identity agree, regardless of format, key order and quoting.
 fn is_same_definition(a: &Object<'_>, b: &Object<'_>) -> bool {
     // The items of a typed list omit `apiVersion` and `kind`, and a manifest may omit the default namespace.
-    let same_metadata = match (a.at.field("metadata"), b.at.field("metadata")) {
+    let same_metadata = match (a.yaml.field("metadata"), b.yaml.field("metadata")) {
         (Some(a), Some(b)) => have_equal_fields(a, b, &["namespace"]),
         (a, b) => a.is_none() && b.is_none(),
     };
-    std::ptr::eq(a.at.node, b.at.node)
-        || a.api == b.api && same_metadata && have_equal_fields(a.at, b.at, &["apiVersion", "kind", "metadata"])
+    std::ptr::eq(a.yaml.node, b.yaml.node)
+        || a.api_version == b.api_version
+            && same_metadata
+            && have_equal_fields(a.yaml, b.yaml, &["apiVersion", "kind", "metadata"])
 }
 
 fn have_equal_fields(a: YamlRef<'_>, b: YamlRef<'_>, ignored_keys: &[&str]) -> bool {

@@ -20,14 +20,14 @@ pub(super) enum UnsimulatedPart<'a> {
     /// An unsupported field with this name.
     Field(&'a str),
     /// A custom resource whose pods are not in the input.
-    Operator,
+    OperatorPods,
     /// A Gateway whose proxies are not in the input.
-    Gateway,
+    GatewayProxies,
     /// The Service with this namespace and name, whose requests reach no pod.
-    NoPods { namespace: &'a str, service: &'a str },
+    PodlessService { namespace: &'a str, service: &'a str },
 }
 
-const NO_PODS: &str = "no-pods";
+const NO_PODS_GAP_ID_PREFIX: &str = "no-pods";
 
 /// A part of the input that is not simulated and could hide a violation. `L` is its location: a [`Location`] while the
 /// scenario is built, and an optional `FILE:LINE` in the output.
@@ -47,24 +47,26 @@ impl Gap {
     pub(super) fn for_object(subject: UnsimulatedPart<'_>, object: &Object<'_>, message: String, fix: &str) -> Gap {
         let name = if object.kind == Kind::Node {
             "nodes".to_owned()
-        } else if matches!(object.kind, Kind::Namespace | Kind::Webhooks) {
+        } else if matches!(object.kind, Kind::Namespace | Kind::WebhookConfig) {
             object.name.to_owned()
         } else {
             format!("{}/{}", object.namespace, object.name)
         };
         let id = match subject {
             UnsimulatedPart::Field(field) => format!("field:{name}:{field}"),
-            UnsimulatedPart::Operator => format!("operator:{name}:{}", object.word),
-            UnsimulatedPart::Gateway => format!("gateway:{name}"),
-            UnsimulatedPart::NoPods { namespace, service } => format!("{NO_PODS}:{namespace}/{service}"),
+            UnsimulatedPart::OperatorPods => format!("operator:{name}:{}", object.kind_name),
+            UnsimulatedPart::GatewayProxies => format!("gateway:{name}"),
+            UnsimulatedPart::PodlessService { namespace, service } => {
+                format!("{NO_PODS_GAP_ID_PREFIX}:{namespace}/{service}")
+            }
         };
-        Gap { id: replace_shell_special_chars(&id), message, fix: fix.to_owned(), location: object.at.location() }
+        Gap { id: replace_shell_special_chars(&id), message, fix: fix.to_owned(), location: object.yaml.location() }
     }
 
     /// Creates a gap (unsimulated input) for an unsupported upgrade setting of a node pool.
     pub(super) fn for_node_pool_setting(pool: &str, setting: &UnsupportedField, fix: &str) -> Gap {
         let id = replace_shell_special_chars(&format!("pool:{pool}:{}", setting.field.replace(' ', "-")));
-        Gap { id, message: setting.reason.clone(), fix: fix.to_owned(), location: setting.spot }
+        Gap { id, message: setting.reason.clone(), fix: fix.to_owned(), location: setting.location }
     }
 
     /// Replaces the reported location, to point at a field instead of the start of its object.
@@ -115,8 +117,8 @@ pub(super) fn collect_gaps(
     filters: &Wanted,
 ) -> Vec<ReportedUnsimulatedInput> {
     // `--selector` leaves out workloads on purpose, but keeps their Services.
-    let is_wanted = |gap: &&Gap| filters.selector.is_none() || !gap.id.starts_with(NO_PODS);
-    let in_objects = tables.iter().flat_map(|table| &table.gaps).filter(is_wanted).cloned();
+    let is_wanted = |gap: &&Gap| filters.selector.is_none() || !gap.id.starts_with(NO_PODS_GAP_ID_PREFIX);
+    let in_objects = tables.iter().flat_map(|table| &table.unsimulated_inputs).filter(is_wanted).cloned();
     let located = |Gap { id, message, fix, location }| Gap {
         id,
         message,

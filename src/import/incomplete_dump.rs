@@ -7,7 +7,7 @@ use super::message::{Message, code};
 use super::objects::Object;
 
 /// API groups of custom resources that the import reads, each with the kinds to name in a warning.
-const CUSTOM_GROUPS: [(&str, &str); 3] = [
+const IMPORTED_CUSTOM_API_GROUPS: [(&str, &str); 3] = [
     ("gateway.networking.k8s.io", "Gateway API routes"),
     ("networking.istio.io", "Istio VirtualServices"),
     ("keda.sh", "KEDA ScaledObjects"),
@@ -29,8 +29,8 @@ pub(super) fn missing_kind_warnings(objects: &[Object<'_>]) -> Vec<Message> {
     // Every cluster has these kinds, and only the command from `--print-command` exports them along with pods. That
     // command also exports PDBs, so their absence then means that the cluster has none.
     let is_full_export = [Kind::ApiService, Kind::PriorityClass].iter().all(|kind| kinds.contains(kind));
-    let has_live_pods = of_kind(Kind::Pod).any(|pod| pod.at.get("status.phase").is_some());
-    if has_live_pods && !kinds.contains(&Kind::Budget) && !is_full_export {
+    let has_live_pods = of_kind(Kind::Pod).any(|pod| pod.yaml.get("status.phase").is_some());
+    if has_live_pods && !kinds.contains(&Kind::Pdb) && !is_full_export {
         let text = "the input contains live pods but no PodDisruptionBudgets; `kubectl get all` and `kubectl \
                     cluster-info dump` omit them";
         let help = "read the cluster with --context NAME, or export it with `$(rollproof import --print-command)`";
@@ -38,23 +38,23 @@ pub(super) fn missing_kind_warnings(objects: &[Object<'_>]) -> Vec<Message> {
     }
 
     let is_karpenter_node = |node: &Object<'_>| node.labels().iter().any(|(key, _)| KARPENTER_LABELS.contains(key));
-    if !kinds.contains(&Kind::NodePool) && of_kind(Kind::Node).any(is_karpenter_node) {
+    if !kinds.contains(&Kind::KarpenterNodePool) && of_kind(Kind::Node).any(is_karpenter_node) {
         let text = "the input contains Karpenter nodes but no NodePool, so the default disruption budget is assumed";
         found.push(warning(text.to_owned(), CUSTOM_RESOURCES_HELP));
     }
 
     let is_rollout = |owner: Option<(&str, &str)>| owner.is_some_and(|(kind, _)| kind == "Rollout");
     if of_kind(Kind::ReplicaSet).any(|set| is_rollout(set.owner_kind_and_name()))
-        && !of_kind(Kind::Deployment).any(|workload| workload.word == "Rollout")
+        && !of_kind(Kind::Deployment).any(|workload| workload.kind_name == "Rollout")
     {
         let text = "the input contains ReplicaSets of Argo Rollouts, but no Rollout";
         found.push(warning(text.to_owned(), CUSTOM_RESOURCES_HELP));
     }
 
     // The API server registers an APIService for each group of custom resources.
-    for (group, missing) in CUSTOM_GROUPS {
-        let is_served = of_kind(Kind::ApiService).any(|service| service.at.text_at("spec.group") == Some(group));
-        if is_served && !objects.iter().any(|object| object.api.split('/').next() == Some(group)) {
+    for (group, missing) in IMPORTED_CUSTOM_API_GROUPS {
+        let is_served = of_kind(Kind::ApiService).any(|service| service.yaml.text_at("spec.group") == Some(group));
+        if is_served && !objects.iter().any(|object| object.api_version.split('/').next() == Some(group)) {
             let text = format!("the cluster serves {group}, but the input contains no {missing}");
             found.push(warning(text, CUSTOM_RESOURCES_HELP));
         }
@@ -68,9 +68,9 @@ mod tests {
     use crate::import::objects::{Wanted, filtered_sorted_objects};
     use crate::import::read::Files;
 
-    const POD: &str = "{apiVersion: v1, kind: Pod, metadata: {name: p}, spec: {containers: [{name: c, image: i}]}, \
+    const POD_MANIFEST: &str = "{apiVersion: v1, kind: Pod, metadata: {name: p}, spec: {containers: [{name: c, image: i}]}, \
                        status: {phase: Running}}";
-    const PRIORITY_CLASS: &str =
+    const PRIORITY_CLASS_MANIFEST: &str =
         "{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: c}, value: 1}";
 
     fn api_service_manifest(group: &str) -> String {
@@ -89,8 +89,11 @@ mod tests {
 
     #[test]
     fn missing_pdbs_are_reported_only_if_the_export_did_not_ask_for_them() {
-        assert!(missing_kind_warning_texts(&[POD]).contains("no PodDisruptionBudgets"));
-        assert_eq!(missing_kind_warning_texts(&[POD, PRIORITY_CLASS, &api_service_manifest("apps")]), "");
+        assert!(missing_kind_warning_texts(&[POD_MANIFEST]).contains("no PodDisruptionBudgets"));
+        assert_eq!(
+            missing_kind_warning_texts(&[POD_MANIFEST, PRIORITY_CLASS_MANIFEST, &api_service_manifest("apps")]),
+            ""
+        );
     }
 
     #[test]

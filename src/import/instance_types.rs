@@ -2,26 +2,26 @@
 
 /// The CPU and memory of an instance type before any is reserved for the system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Capacity {
+struct InstanceCapacity {
     cores: u32,
     /// Memory in MiB.
-    memory: u32,
+    memory_mib: u32,
 }
 
 /// The CPU and memory of an instance type that are allocatable to pods.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct AllocatableSize {
     /// Allocatable CPU in millicores.
-    pub(super) cpu: u32,
+    pub(super) millicores: u32,
     /// Allocatable memory in MiB.
-    pub(super) memory: u32,
+    pub(super) memory_mib: u32,
 }
 
 /// Returns the allocatable resources of an instance type, or `None` if its name follows no known convention.
 pub(super) fn allocatable_of_instance_type(name: &str) -> Option<AllocatableSize> {
     let name = name.trim();
-    let by_pods = |capacity: Capacity| eks_reserved_mib(capacity.memory);
-    let by_tiers = |capacity: Capacity| gke_aks_reserved_mib(capacity.memory);
+    let by_pods = |capacity: InstanceCapacity| eks_reserved_mib(capacity.memory_mib);
+    let by_tiers = |capacity: InstanceCapacity| gke_aks_reserved_mib(capacity.memory_mib);
     let (capacity, kept) = if let Some(found) = ec2_capacity(name) {
         (found, by_pods(found))
     } else if let Some(found) =
@@ -32,7 +32,10 @@ pub(super) fn allocatable_of_instance_type(name: &str) -> Option<AllocatableSize
         return None;
     };
     let cpu = capacity.cores * 1000 - reserved_millicores(capacity.cores);
-    Some(AllocatableSize { cpu, memory: capacity.memory.saturating_sub(kept + EVICTION_THRESHOLD_MIB).max(256) })
+    Some(AllocatableSize {
+        millicores: cpu,
+        memory_mib: capacity.memory_mib.saturating_sub(kept + EVICTION_THRESHOLD_MIB).max(256),
+    })
 }
 
 /// The kubelet's default `memory.available` eviction threshold, in MiB. Source: kubernetes
@@ -73,9 +76,9 @@ fn sum_at_tiered_rates(amount: u32, tiers: &[(u32, u32)]) -> u32 {
     u32::try_from(sum).unwrap_or(u32::MAX)
 }
 
-fn capacity_if_plausible(cores: u32, gibibytes: f64) -> Option<Capacity> {
+fn capacity_if_plausible(cores: u32, gibibytes: f64) -> Option<InstanceCapacity> {
     let sound = (1..=2048).contains(&cores) && gibibytes > 0.0;
-    sound.then_some(Capacity { cores, memory: (gibibytes * 1024.0) as u32 })
+    sound.then_some(InstanceCapacity { cores, memory_mib: (gibibytes * 1024.0) as u32 })
 }
 
 /// Splits a text into its leading number and the rest.
@@ -86,7 +89,7 @@ fn split_leading_number(text: &str) -> Option<(u32, &str)> {
 
 /// Parses an EC2 instance type such as `r6i.2xlarge`: series, generation and size. Source: AWS, "Amazon EC2 instance
 /// type naming conventions", and the specifications of the instance families.
-fn ec2_capacity(name: &str) -> Option<Capacity> {
+fn ec2_capacity(name: &str) -> Option<InstanceCapacity> {
     let (family, size) = name.split_once('.')?;
     let letters = family.find(|c: char| c.is_ascii_digit())?;
     let (series, generation) = (&family[..letters], split_leading_number(&family[letters..])?.0);
@@ -142,7 +145,7 @@ fn ec2_size_vcpus(size: &str) -> Option<u32> {
 
 /// Parses an Azure VM size such as `Standard_D4s_v5`: family, vCPUs, features and version. Source: Azure, "Virtual
 /// machine sizes naming conventions", and the specifications of the families.
-fn azure_capacity(name: &str) -> Option<Capacity> {
+fn azure_capacity(name: &str) -> Option<InstanceCapacity> {
     let rest = name.strip_prefix("Standard_").or_else(|| name.strip_prefix("standard_"))?;
     let letters = rest.find(|c: char| c.is_ascii_digit())?;
     let family = rest[..letters].to_ascii_uppercase();
@@ -178,7 +181,7 @@ fn azure_capacity(name: &str) -> Option<Capacity> {
     capacity_if_plausible(cores, f64::from(cores) * per_core)
 }
 
-fn azure_dv2_capacity(size: u32) -> Option<Capacity> {
+fn azure_dv2_capacity(size: u32) -> Option<InstanceCapacity> {
     match size {
         1..=5 => capacity_if_plausible(1 << (size - 1), 3.5 * f64::from(1 << (size - 1))),
         11..=14 => capacity_if_plausible(2 << (size - 11), 14.0 * f64::from(1 << (size - 11))),
@@ -189,7 +192,7 @@ fn azure_dv2_capacity(size: u32) -> Option<Capacity> {
 
 /// Parses a Compute Engine machine type such as `e2-standard-4` or `n2-custom-4-8192`. Source: Compute Engine, "Machine
 /// families resource and comparison guide".
-fn gce_capacity(name: &str) -> Option<Capacity> {
+fn gce_capacity(name: &str) -> Option<InstanceCapacity> {
     let parts: Vec<&str> = name.split('-').collect();
     let at = |index: usize| parts.get(index).and_then(|part| part.parse::<u32>().ok());
     match parts.as_slice() {
@@ -220,7 +223,7 @@ fn gce_capacity(name: &str) -> Option<Capacity> {
 }
 
 /// Parses an instance type that spells out its CPU and memory, such as `s-2vcpu-4gb`.
-fn capacity_from_vcpu_gb_name(name: &str) -> Option<Capacity> {
+fn capacity_from_vcpu_gb_name(name: &str) -> Option<InstanceCapacity> {
     let before = |unit: &str| {
         let digits = name[..name.find(unit)?].trim_end_matches('-');
         digits[digits.rfind(|c: char| !c.is_ascii_digit()).map_or(0, |at| at + 1)..].parse::<u32>().ok()
@@ -271,10 +274,10 @@ mod tests {
     fn allocatable_size_excludes_reserved_cpu_and_memory() {
         // GKE reports 3,920 millicores and about 12.3 of 15 GiB as allocatable on an n1-standard-4.
         let size = allocatable_of_instance_type("n1-standard-4").expect("its name tells");
-        assert_eq!(size.cpu, 3920);
-        assert!((12_200..12_900).contains(&size.memory), "{size:?}");
+        assert_eq!(size.millicores, 3920);
+        assert!((12_200..12_900).contains(&size.memory_mib), "{size:?}");
         // EKS reports 1,930 millicores and about 7 GiB as allocatable on an m5.large.
         let size = allocatable_of_instance_type("m5.large").expect("its name tells");
-        assert!(size.cpu == 1930 && (6_300..7_200).contains(&size.memory), "{size:?}");
+        assert!(size.millicores == 1930 && (6_300..7_200).contains(&size.memory_mib), "{size:?}");
     }
 }

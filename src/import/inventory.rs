@@ -11,7 +11,7 @@ use crate::config::selector::{HOSTNAME_LABEL, Selector, ZONE_LABEL};
 use crate::config::taint::{CONTROL_PLANE_TAINT_KEY, Taint, Toleration};
 
 /// The most control-plane nodes that a scenario can have.
-const CONTROL_PLANE_MAX: usize = 9;
+const MAX_CONTROL_PLANE_NODES: usize = 9;
 
 type Labels = [(String, String)];
 
@@ -38,11 +38,13 @@ struct PoolLabelsAndTaints {
 
 impl NodeInventory {
     pub(super) fn from_cluster(cluster: &Cluster, apps: &[App<'_>], version: Version) -> NodeInventory {
-        let control_plane = || cluster.master_nodes.iter().take(CONTROL_PLANE_MAX);
+        let control_plane = || cluster.control_plane_nodes.iter().take(MAX_CONTROL_PLANE_NODES);
         let nodes = || control_plane().chain(cluster.pools.iter().flat_map(|pool| &pool.nodes));
         let mut taints: BTreeSet<Taint> = nodes().flat_map(|node| &node.taints).cloned().collect();
         taints.extend(cluster.pools.iter().flat_map(|pool| &pool.taints).cloned());
-        if cluster.master_nodes.is_empty() && cluster.masters.as_ref().is_some_and(|it| it.schedulable.is_none()) {
+        if cluster.control_plane_nodes.is_empty()
+            && cluster.control_plane.as_ref().is_some_and(|it| it.allocatable.is_none())
+        {
             taints.insert(Taint::new(CONTROL_PLANE_TAINT_KEY, "NoSchedule"));
         }
         taints.retain(Taint::blocks_scheduling);
@@ -51,11 +53,11 @@ impl NodeInventory {
             used_keys.extend(
                 placement::workload_node_selector_terms(app).iter().flat_map(Selector::keys).map(str::to_owned),
             );
-            used_keys.extend(affinity::topology_keys(app.pod).map(str::to_owned));
+            used_keys.extend(affinity::topology_keys(app.pod_spec).map(str::to_owned));
         }
         NodeInventory {
             has_real_labels: nodes().next().is_some()
-                && nodes().all(|node| node.is_described)
+                && nodes().all(|node| node.has_node_object)
                 && cluster.pools.iter().all(|pool| !pool.nodes.is_empty()),
             all_have_zones: nodes().all(|node| node.zone.is_some()),
             names: nodes().map(|node| node.name.clone()).collect(),
@@ -74,7 +76,7 @@ impl NodeInventory {
     }
 
     /// Whether the input shows which nodes have the label `key`.
-    pub(super) fn knows_nodes_with_label(&self, key: &str) -> bool {
+    pub(super) fn has_node_data_for_label(&self, key: &str) -> bool {
         self.has_real_labels || self.pools.iter().any(|pool| pool.labels.iter().any(|(name, _)| name == key))
     }
 
@@ -91,7 +93,7 @@ impl NodeInventory {
 
     /// Sets `labels`, `taints` and `nodes` in a node pool's table.
     pub(super) fn add_pool_labels_taints_and_nodes(&self, pool: &NodePool, table: &mut ScenarioTable) {
-        let origin = || pool.named.map_or_else(|| Origin::assumed("the input has no Nodes"), Origin::Taken);
+        let origin = || pool.defined_at.map_or_else(|| Origin::assumed("the input has no Nodes"), Origin::Taken);
         let labels = pool.labels.as_deref().unwrap_or_default();
         let is_shared = |key: &str, _: &str| pool.nodes.is_empty() || key != HOSTNAME_LABEL && key != ZONE_LABEL;
         self.used_labels_to_inline_toml(labels, is_shared)
@@ -104,30 +106,30 @@ impl NodeInventory {
             table.add_from_input(
                 "nodes",
                 toml_array(pool.nodes.iter().map(|node| self.node_to_inline_toml(node, Some(pool)))),
-                first.spot,
+                first.location,
             );
         }
     }
 
     /// Sets the names and taints of the control-plane nodes in the `[cluster]` table.
     pub(super) fn add_control_plane_keys(&self, cluster: &Cluster, table: &mut ScenarioTable) {
-        if cluster.masters.is_none() {
+        if cluster.control_plane.is_none() {
             table.add_assumed("control_plane.hidden", true, "the input has no control-plane nodes");
         }
-        let nodes = &cluster.master_nodes[..cluster.master_nodes.len().min(CONTROL_PLANE_MAX)];
+        let nodes = &cluster.control_plane_nodes[..cluster.control_plane_nodes.len().min(MAX_CONTROL_PLANE_NODES)];
         let Some(first) = nodes.first() else { return };
         let mut shared = first.taints.clone();
         shared.retain(|taint| nodes.iter().all(|node| node.taints.contains(taint)));
         table.add_from_input(
             "control_plane.taints",
             extra_taints_to_toml_array(&shared, &[]).unwrap_or_else(|| "[]".to_owned()),
-            first.spot,
+            first.location,
         );
         let without_shared = |node: &LiveNode| {
             let taints = node.taints.iter().filter(|taint| !shared.contains(taint)).cloned().collect();
             self.node_to_inline_toml(&LiveNode { taints, version: None, ..node.clone() }, None)
         };
-        table.add_from_input("control_plane.nodes", toml_array(nodes.iter().map(without_shared)), first.spot);
+        table.add_from_input("control_plane.nodes", toml_array(nodes.iter().map(without_shared)), first.location);
     }
 
     /// Formats a node as a TOML inline table, omitting the values that it shares with its node pool.

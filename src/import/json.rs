@@ -18,10 +18,11 @@ pub(super) fn parse_json(
     duplicate_keys: &mut Vec<DuplicateKey>,
 ) -> Option<Result<YamlNode, ParseError>> {
     let at = ReadPosition { line: Cell::new(first_line), byte: Cell::new(0) };
-    let mut reader = serde_json::Deserializer::from_reader(PositionTrackingReader { rest: text.as_bytes(), at: &at });
+    let mut reader =
+        serde_json::Deserializer::from_reader(PositionTrackingReader { rest: text.as_bytes(), position: &at });
     let known = duplicate_keys.len();
     let (mut builder, mut fault) = (TreeBuilder::new(first_line, duplicate_keys), None);
-    let next = TreeVisitor { builder: &mut builder, fault: &mut fault, at: &at, line: first_line };
+    let next = JsonTreeVisitor { builder: &mut builder, builder_error: &mut fault, position: &at, line: first_line };
     let read = next.deserialize(&mut reader).and_then(|()| reader.end());
     let value = builder.into_documents().pop();
     if let (Ok(()), Some(value)) = (read, value) {
@@ -40,7 +41,7 @@ struct ReadPosition {
 /// A reader that tracks its position in the text. serde_json reads one byte at a time and peeks one byte ahead.
 struct PositionTrackingReader<'t> {
     rest: &'t [u8],
-    at: &'t ReadPosition,
+    position: &'t ReadPosition,
 }
 
 impl Read for PositionTrackingReader<'_> {
@@ -49,39 +50,44 @@ impl Read for PositionTrackingReader<'_> {
         let read = self.rest.read(&mut buffer[..one])?;
         let mut passed = read;
         if buffer[..read] == *b"\n" {
-            self.at.line.set(self.at.line.get().saturating_add(1));
+            self.position.line.set(self.position.line.get().saturating_add(1));
             // Skip indentation, which is half of kubectl's output. This is safe because a JSON string cannot span
             // lines.
             let indent = self.rest.iter().take_while(|byte| **byte == b' ').count();
             self.rest = &self.rest[indent..];
             passed += indent;
         }
-        self.at.byte.set(self.at.byte.get() + passed);
+        self.position.byte.set(self.position.byte.get() + passed);
         Ok(read)
     }
 }
 
 /// A serde visitor that passes the next JSON value to the tree builder.
-struct TreeVisitor<'b, 't> {
+struct JsonTreeVisitor<'b, 't> {
     builder: &'b mut TreeBuilder<'t>,
     /// Receives the YAML tree builder's error, which a serde error cannot carry.
-    fault: &'b mut Option<ParseError>,
-    at: &'b ReadPosition,
+    builder_error: &'b mut Option<ParseError>,
+    position: &'b ReadPosition,
     /// The line on which the value starts.
     line: u32,
 }
 
-impl<'t> TreeVisitor<'_, 't> {
-    fn child_visitor(&mut self) -> TreeVisitor<'_, 't> {
-        TreeVisitor { builder: self.builder, fault: self.fault, at: self.at, line: self.line }
+impl<'t> JsonTreeVisitor<'_, 't> {
+    fn child_visitor(&mut self) -> JsonTreeVisitor<'_, 't> {
+        JsonTreeVisitor {
+            builder: self.builder,
+            builder_error: self.builder_error,
+            position: self.position,
+            line: self.line,
+        }
     }
 
     fn with_builder<E: Error>(
         &mut self,
         action: impl FnOnce(&mut TreeBuilder<'t>, usize) -> Result<(), ParseError>,
     ) -> Result<(), E> {
-        action(self.builder, self.at.byte.get()).map_err(|fault| {
-            *self.fault = Some(fault);
+        action(self.builder, self.position.byte.get()).map_err(|fault| {
+            *self.builder_error = Some(fault);
             E::custom("the JSON input exceeds an import limit")
         })
     }
@@ -102,18 +108,18 @@ impl<'t> TreeVisitor<'_, 't> {
     }
 }
 
-impl<'de> DeserializeSeed<'de> for TreeVisitor<'_, '_> {
+impl<'de> DeserializeSeed<'de> for JsonTreeVisitor<'_, '_> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(mut self, from: D) -> Result<(), D::Error> {
         // Record the line first, because the parser reads past the line break after a number. A value therefore gets
         // the line of the colon before it.
-        self.line = self.at.line.get();
+        self.line = self.position.line.get();
         from.deserialize_any(self)
     }
 }
 
-impl<'de> Visitor<'de> for TreeVisitor<'_, '_> {
+impl<'de> Visitor<'de> for JsonTreeVisitor<'_, '_> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -189,6 +195,6 @@ mod tests {
             assert!(read(text).is_none(), "{text}");
         }
         let wide = read(&format!("[{}1]", "1, ".repeat(MAX_WIDTH)));
-        assert!(matches!(wide, Some(Err(ParseError::Width { .. }))));
+        assert!(matches!(wide, Some(Err(ParseError::TooManyEntries { .. }))));
     }
 }

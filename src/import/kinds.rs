@@ -13,31 +13,31 @@ pub(super) enum Kind {
     Job,
     CronJob,
     Pod,
-    Budget,
+    Pdb,
     Service,
     Ingress,
     /// A Gateway API route or an Istio VirtualService.
     Route,
     /// A class, gateway or policy that determines how requests from outside reach a Service.
-    Routing,
-    Autoscaler,
+    RoutingConfig,
+    Hpa,
     ScaledObject,
-    Webhooks,
+    WebhookConfig,
     ApiService,
     PriorityClass,
     Node,
-    Claim,
-    Volume,
+    Pvc,
+    PersistentVolume,
     StorageClass,
     Namespace,
     LimitRange,
     Quota,
     ConfigMap,
     KopsCluster,
-    KopsGroup,
-    ClusterApi,
-    ControlPlane,
-    Machines,
+    KopsInstanceGroup,
+    CapiCluster,
+    CapiControlPlane,
+    CapiMachineGroup,
     /// A Cluster API infrastructure object that describes instances or their network.
     MachineTemplate,
     MachineHealthCheck,
@@ -46,16 +46,16 @@ pub(super) enum Kind {
     TerraformCluster,
     /// A node pool in the output of `terraform show -json`.
     TerraformPool,
-    NodePool,
+    KarpenterNodePool,
     Kubeadm,
     /// The configuration of a kind (Kubernetes in Docker) cluster.
-    Local,
+    KindClusterConfig,
     /// Known to be irrelevant to upgrades; see [`IRRELEVANT_KINDS`].
-    Idle,
+    Irrelevant,
     /// A resource from which a tool generates other objects, such as a Flux HelmRelease.
-    Unrendered,
-    /// A custom resource that a product profile reads.
-    Profiled,
+    ManifestGenerator,
+    /// A custom resource that is described by a product profile (a TOML description of an operator or other product).
+    KnownCustomResource,
     /// An unrecognized kind, which is unsupported. An operator may run pods for it.
     Other,
 }
@@ -73,7 +73,7 @@ impl Kind {
             ("batch", "CronJob") => Kind::CronJob,
             ("", "ResourceQuota") => Kind::Quota,
             ("", "Pod") => Kind::Pod,
-            ("policy", "PodDisruptionBudget") => Kind::Budget,
+            ("policy", "PodDisruptionBudget") => Kind::Pdb,
             ("", "Service") => Kind::Service,
             ("networking.k8s.io" | "extensions", "Ingress") | ("route.openshift.io", "Route") => Kind::Ingress,
             ("gateway.networking.k8s.io", "HTTPRoute" | "GRPCRoute" | "TCPRoute" | "TLSRoute")
@@ -86,17 +86,17 @@ impl Kind {
             | ("metallb.io", "L2Advertisement")
             | ("cilium.io", "CiliumL2AnnouncementPolicy" | "CiliumGatewayClassConfig")
             | ("cloud.google.com", "BackendConfig")
-            | ("networking.gke.io", "GCPBackendPolicy") => Kind::Routing,
-            ("autoscaling", "HorizontalPodAutoscaler") => Kind::Autoscaler,
+            | ("networking.gke.io", "GCPBackendPolicy") => Kind::RoutingConfig,
+            ("autoscaling", "HorizontalPodAutoscaler") => Kind::Hpa,
             ("keda.sh", "ScaledObject") => Kind::ScaledObject,
             ("admissionregistration.k8s.io", "ValidatingWebhookConfiguration" | "MutatingWebhookConfiguration") => {
-                Kind::Webhooks
+                Kind::WebhookConfig
             }
             ("apiregistration.k8s.io", "APIService") => Kind::ApiService,
             ("scheduling.k8s.io", "PriorityClass") => Kind::PriorityClass,
             ("", "Node") => Kind::Node,
-            ("", "PersistentVolumeClaim") => Kind::Claim,
-            ("", "PersistentVolume") => Kind::Volume,
+            ("", "PersistentVolumeClaim") => Kind::Pvc,
+            ("", "PersistentVolume") => Kind::PersistentVolume,
             ("storage.k8s.io", "StorageClass") => Kind::StorageClass,
             ("", "Namespace") => Kind::Namespace,
             ("", "LimitRange") => Kind::LimitRange,
@@ -109,26 +109,26 @@ impl Kind {
     fn classify_infrastructure(group: &str, kind: &str) -> Kind {
         match (group, kind) {
             ("kops.k8s.io" | "kops", "Cluster") => Kind::KopsCluster,
-            ("kops.k8s.io" | "kops", "InstanceGroup") => Kind::KopsGroup,
-            ("cluster.x-k8s.io", "Cluster") => Kind::ClusterApi,
-            ("controlplane.cluster.x-k8s.io", _) if kind.ends_with("ControlPlane") => Kind::ControlPlane,
-            ("cluster.x-k8s.io", "MachineDeployment" | "MachinePool") => Kind::Machines,
+            ("kops.k8s.io" | "kops", "InstanceGroup") => Kind::KopsInstanceGroup,
+            ("cluster.x-k8s.io", "Cluster") => Kind::CapiCluster,
+            ("controlplane.cluster.x-k8s.io", _) if kind.ends_with("ControlPlane") => Kind::CapiControlPlane,
+            ("cluster.x-k8s.io", "MachineDeployment" | "MachinePool") => Kind::CapiMachineGroup,
             ("cluster.x-k8s.io", "MachineHealthCheck") => Kind::MachineHealthCheck,
             ("infrastructure.cluster.x-k8s.io", _) if kind.ends_with("Template") || kind.ends_with("Pool") => {
                 Kind::MachineTemplate
             }
             ("infrastructure.cluster.x-k8s.io", "AzureManagedControlPlane") => Kind::MachineTemplate,
             ("eksctl.io", "ClusterConfig") => Kind::Eksctl,
-            (terraform::API_GROUP, _) if kind.ends_with("_cluster") => Kind::TerraformCluster,
-            (terraform::API_GROUP, _) => Kind::TerraformPool,
-            ("karpenter.sh", "NodePool" | "Provisioner") => Kind::NodePool,
+            (terraform::TERRAFORM_PSEUDO_API_GROUP, _) if kind.ends_with("_cluster") => Kind::TerraformCluster,
+            (terraform::TERRAFORM_PSEUDO_API_GROUP, _) => Kind::TerraformPool,
+            ("karpenter.sh", "NodePool" | "Provisioner") => Kind::KarpenterNodePool,
             ("kubeadm.k8s.io", "ClusterConfiguration" | "MasterConfiguration" | "InitConfiguration") => Kind::Kubeadm,
             ("helm.toolkit.fluxcd.io", "HelmRelease")
             | ("kustomize.toolkit.fluxcd.io", "Kustomization")
-            | ("argoproj.io", "Application" | "ApplicationSet") => Kind::Unrendered,
-            _ if is_chart_or_template_installer(group, kind) => Kind::Unrendered,
-            ("kind.x-k8s.io", "Cluster") => Kind::Local,
-            _ if is_irrelevant_to_upgrades(group, kind) => Kind::Idle,
+            | ("argoproj.io", "Application" | "ApplicationSet") => Kind::ManifestGenerator,
+            _ if is_chart_or_template_installer(group, kind) => Kind::ManifestGenerator,
+            ("kind.x-k8s.io", "Cluster") => Kind::KindClusterConfig,
+            _ if is_irrelevant_to_upgrades(group, kind) => Kind::Irrelevant,
             _ => Kind::Other,
         }
     }
@@ -144,28 +144,28 @@ impl Kind {
             | Kind::Pod
             | Kind::Node
             | Kind::KopsCluster
-            | Kind::KopsGroup
-            | Kind::ClusterApi
-            | Kind::ControlPlane
-            | Kind::Machines
+            | Kind::KopsInstanceGroup
+            | Kind::CapiCluster
+            | Kind::CapiControlPlane
+            | Kind::CapiMachineGroup
             | Kind::Eksctl
             | Kind::TerraformCluster
             | Kind::TerraformPool
-            | Kind::NodePool
+            | Kind::KarpenterNodePool
             | Kind::Kubeadm
-            | Kind::Local => true,
-            Kind::Budget
+            | Kind::KindClusterConfig => true,
+            Kind::Pdb
             | Kind::Service
             | Kind::Ingress
             | Kind::Route
-            | Kind::Routing
-            | Kind::Autoscaler
+            | Kind::RoutingConfig
+            | Kind::Hpa
             | Kind::ScaledObject
-            | Kind::Webhooks
+            | Kind::WebhookConfig
             | Kind::ApiService
             | Kind::PriorityClass
-            | Kind::Claim
-            | Kind::Volume
+            | Kind::Pvc
+            | Kind::PersistentVolume
             | Kind::StorageClass
             | Kind::Namespace
             | Kind::LimitRange
@@ -174,9 +174,9 @@ impl Kind {
             | Kind::ConfigMap
             | Kind::MachineTemplate
             | Kind::MachineHealthCheck
-            | Kind::Idle
-            | Kind::Unrendered
-            | Kind::Profiled
+            | Kind::Irrelevant
+            | Kind::ManifestGenerator
+            | Kind::KnownCustomResource
             | Kind::Other => false,
         }
     }
@@ -189,42 +189,42 @@ impl Kind {
             | Kind::StatefulSet
             | Kind::DaemonSet
             | Kind::Pod
-            | Kind::Budget
+            | Kind::Pdb
             | Kind::Service
             | Kind::Ingress
             | Kind::Route
-            | Kind::Routing
-            | Kind::Autoscaler
+            | Kind::RoutingConfig
+            | Kind::Hpa
             | Kind::ScaledObject
-            | Kind::Webhooks
+            | Kind::WebhookConfig
             | Kind::ApiService
             | Kind::PriorityClass
             | Kind::Node
-            | Kind::Claim
-            | Kind::Volume
+            | Kind::Pvc
+            | Kind::PersistentVolume
             | Kind::StorageClass
             | Kind::Namespace
             | Kind::LimitRange
             | Kind::ConfigMap
             | Kind::KopsCluster
-            | Kind::KopsGroup
-            | Kind::ClusterApi
-            | Kind::ControlPlane
-            | Kind::Machines
+            | Kind::KopsInstanceGroup
+            | Kind::CapiCluster
+            | Kind::CapiControlPlane
+            | Kind::CapiMachineGroup
             | Kind::MachineTemplate
             | Kind::MachineHealthCheck
             | Kind::Eksctl
             | Kind::TerraformCluster
             | Kind::TerraformPool
-            | Kind::NodePool
+            | Kind::KarpenterNodePool
             | Kind::Kubeadm
-            | Kind::Local => "read",
+            | Kind::KindClusterConfig => "read",
             Kind::Job => "read only if it has active pods",
             Kind::CronJob => "skipped: schedules are not simulated",
             Kind::Quota => "limits on pods, CPU and memory of a namespace",
-            Kind::Idle => "skipped: does not affect an upgrade",
-            Kind::Unrendered => "not rendered: its objects are missing",
-            Kind::Profiled => "read by a product profile",
+            Kind::Irrelevant => "skipped: does not affect an upgrade",
+            Kind::ManifestGenerator => "not rendered: its objects are missing",
+            Kind::KnownCustomResource => "read by a product profile",
             Kind::Other => "not simulated: unknown kind",
         }
     }
@@ -271,10 +271,10 @@ const IRRELEVANT_KINDS: [(&str, &str); 35] = [
     ("networking.istio.io", "*"),
     ("networking.k8s.io", "IPAddress NetworkPolicy ServiceCIDR"),
     ("projectcalico.org", "*"),
-    // Monitoring.
+    // Monitoring configuration, which does not affect an upgrade.
     ("monitoring.coreos.com", "PodMonitor Probe PrometheusRule ScrapeConfig ServiceMonitor"),
     ("telemetry.istio.io", "*"),
-    // How instances and volumes are provisioned, as opposed to how many there are.
+    // Machine and volume provisioning, which does not determine how many of them exist.
     ("bootstrap.cluster.x-k8s.io", "*"),
     ("infrastructure.cluster.x-k8s.io", "*"),
     ("karpenter.azure.com", "*"),
@@ -301,9 +301,9 @@ mod tests {
     fn same_kind_name_is_classified_by_its_api_group() {
         let cluster = |group: &str| Kind::classify(group, "Cluster");
         assert_eq!(cluster("kops.k8s.io"), Kind::KopsCluster);
-        assert_eq!(cluster("cluster.x-k8s.io"), Kind::ClusterApi);
+        assert_eq!(cluster("cluster.x-k8s.io"), Kind::CapiCluster);
         assert_eq!(cluster("postgresql.cnpg.io"), Kind::Other);
-        assert_eq!(Kind::classify("rbac.authorization.k8s.io", "ClusterRole"), Kind::Idle);
+        assert_eq!(Kind::classify("rbac.authorization.k8s.io", "ClusterRole"), Kind::Irrelevant);
         assert_eq!(Kind::classify("node.k8s.io", "RuntimeClass"), Kind::Other);
         assert_eq!(Kind::classify("apps", "PodDisruptionBudget"), Kind::Other);
         assert_eq!(Kind::classify("extensions", "Deployment"), Kind::Deployment);

@@ -9,17 +9,17 @@ use super::tree::{YamlRef, YamlValue};
 use super::unrendered;
 
 /// The first line of the kustomization that `advise --patch` writes.
-pub(super) const PATCH_HEADER: &str = "# Add this folder to `components` in your kustomization.yaml.";
-/// [`PATCH_HEADER`] as version 0.1.0 wrote it.
+pub(super) const PATCH_KUSTOMIZATION_HEADER: &str = "# Add this folder to `components` in your kustomization.yaml.";
+/// [`PATCH_KUSTOMIZATION_HEADER`] as version 0.1.0 wrote it.
 const LEGACY_PATCH_HEADER: &str = "# Name this folder under `components` of your kustomization.";
 
 /// The file names that kustomize looks for in a directory.
 pub(super) const KUSTOMIZATION_FILE_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 
 /// Fields that list files or directories with complete objects.
-const RESOURCE_FIELDS: [&str; 3] = ["resources", "bases", "components"];
+const KUSTOMIZE_RESOURCE_LIST_FIELDS: [&str; 3] = ["resources", "bases", "components"];
 /// Fields that list patch files, either as a path or as a mapping with `path`.
-const PATCH_FIELDS: [&str; 3] = ["patches", "patchesStrategicMerge", "patchesJson6902"];
+const KUSTOMIZE_PATCH_LIST_FIELDS: [&str; 3] = ["patches", "patchesStrategicMerge", "patchesJson6902"];
 
 /// A parsed kustomization file. Paths are normalized and relative to the working directory.
 #[derive(Clone, Debug)]
@@ -30,7 +30,7 @@ pub(super) struct Kustomization {
     /// Whether the kustomization has no field that changes or generates objects.
     only_lists_resources: bool,
     /// Whether `advise --patch` wrote the kustomization.
-    is_advice: bool,
+    is_written_by_advise: bool,
     /// The warning to report if the kustomization needs `kustomize build`.
     warning: Message,
 }
@@ -58,10 +58,12 @@ impl Kustomization {
         let line = document.node.line;
         Some(Kustomization {
             file,
-            resources: paths(&RESOURCE_FIELDS),
-            patches: paths(&PATCH_FIELDS),
+            resources: paths(&KUSTOMIZE_RESOURCE_LIST_FIELDS),
+            patches: paths(&KUSTOMIZE_PATCH_LIST_FIELDS),
             only_lists_resources: document.map_entries().all(|(key, _)| is_neutral(key)),
-            is_advice: [PATCH_HEADER, LEGACY_PATCH_HEADER].iter().any(|header| text.starts_with(header)),
+            is_written_by_advise: [PATCH_KUSTOMIZATION_HEADER, LEGACY_PATCH_HEADER]
+                .iter()
+                .any(|header| text.starts_with(header)),
             warning: unrendered::kustomization_warning(&format!("{name}:{line}"), &folder.display().to_string()),
         })
     }
@@ -93,18 +95,18 @@ pub(super) enum KustomizeRole {
     /// A kustomization lists the file as a patch.
     Patch,
     /// `advise --patch` wrote the file.
-    Advice,
+    WrittenByAdvise,
 }
 
 /// The kustomize role of each input file, and the warnings about unbuilt kustomizations.
 pub(super) struct FileRoles {
-    /// The role of each file, in the order of `names`.
+    /// How the kustomizations use each input file, by file index.
     pub(super) roles: Vec<KustomizeRole>,
     /// One warning for each kustomization that needs a build.
     pub(super) warnings: Vec<Message>,
 }
 
-/// Assigns a role to each of the files in `file_names`.
+/// Determines how the kustomizations use each file in `file_names`, for example as a patch.
 pub(super) fn assign_kustomize_roles(kustomizations: &[Kustomization], file_names: &[String]) -> FileRoles {
     let files: Vec<PathBuf> = file_names.iter().map(|name| normalize_path(Path::new(name))).collect();
     let read: BTreeSet<&Path> = files.iter().map(PathBuf::as_path).collect();
@@ -113,7 +115,7 @@ pub(super) fn assign_kustomize_roles(kustomizations: &[Kustomization], file_name
     for kustomization in kustomizations {
         let listed = kustomization.resources.iter().map(PathBuf::as_path);
         let own_patches = kustomization.patches.iter().map(PathBuf::as_path);
-        if kustomization.is_advice {
+        if kustomization.is_written_by_advise {
             let own_files = listed.chain(own_patches).chain([kustomization.file.as_path()]);
             advice.extend(own_files.filter(|file| file.parent() == Some(kustomization.folder())));
             continue;
@@ -128,7 +130,7 @@ pub(super) fn assign_kustomize_roles(kustomizations: &[Kustomization], file_name
     let role = |file: &PathBuf| {
         let is_resource = resources.contains(file.as_path());
         match file.ancestors().find(|folder| folders.contains(folder)) {
-            _ if advice.contains(file.as_path()) && !is_resource => KustomizeRole::Advice,
+            _ if advice.contains(file.as_path()) && !is_resource => KustomizeRole::WrittenByAdvise,
             _ if patches.contains(file.as_path()) && !is_resource => KustomizeRole::Patch,
             Some(folder) => KustomizeRole::Overlaid { folder: folder.to_owned(), is_resource },
             None => KustomizeRole::Standalone,

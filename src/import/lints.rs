@@ -30,25 +30,25 @@ const NUMERIC_FIELDS: [&str; 16] = [
 ];
 
 /// The first Kubernetes minor version with `policy/v1`. Source: KEP-85.
-pub(super) const POLICY_V1_MINOR: u16 = 21;
+pub(super) const POLICY_V1_SINCE_K8S_MINOR: u16 = 21;
 
 /// Warns about quoted numbers and removed API versions.
 pub(super) fn lint_objects(objects: &[Object<'_>], file_names: &[String], version: Version) -> Vec<Message> {
     let mut found = Vec::new();
     for object in objects {
         if has_linted_numeric_fields(object.kind) {
-            warn_about_quoted_numbers(object.at, file_names, &mut found);
+            warn_about_quoted_numbers(object.yaml, file_names, &mut found);
         }
-        let name = format!("{}/{}", object.api, object.word);
+        let name = format!("{}/{}", object.api_version, object.kind_name);
         // A live object is exported in the requested API version, which may differ from that of its manifest.
-        let is_live = object.at.get("metadata.uid").is_some();
-        let can_migrate = !matches!(object.kind, Kind::Budget) || version.at_least(1, POLICY_V1_MINOR);
+        let is_live = object.yaml.get("metadata.uid").is_some();
+        let can_migrate = !matches!(object.kind, Kind::Pdb) || version.at_least(1, POLICY_V1_SINCE_K8S_MINOR);
         if let Some(gone) = removed_api(&name).filter(|_| !is_live && can_migrate) {
             let text = format!(
                 "{name} is not served after Kubernetes 1.{}; `kubectl apply` rejects it on later versions",
                 gone.minor - 1
             );
-            let message = Message::warning(code::DOUBTFUL, format_location(object.at.location(), file_names), text);
+            let message = Message::warning(code::DOUBTFUL, format_location(object.yaml.location(), file_names), text);
             found.push(message.with_help(format!("migrate the manifest to {}", gone.instead)));
         }
     }
@@ -56,7 +56,7 @@ pub(super) fn lint_objects(objects: &[Object<'_>], file_names: &[String], versio
 }
 
 const fn has_linted_numeric_fields(kind: Kind) -> bool {
-    matches!(kind, Kind::Deployment | Kind::StatefulSet | Kind::DaemonSet | Kind::Pod | Kind::Budget | Kind::Autoscaler)
+    matches!(kind, Kind::Deployment | Kind::StatefulSet | Kind::DaemonSet | Kind::Pod | Kind::Pdb | Kind::Hpa)
 }
 
 fn warn_about_quoted_numbers(yaml: YamlRef<'_>, file_names: &[String], warnings: &mut Vec<Message>) {

@@ -84,7 +84,7 @@ impl fmt::Display for Message {
 
 /// Like [`merge_messages_with_same_text`], but keeps one message for each unrendered input, because the verdict lists
 /// each separately as not simulated.
-pub(super) fn merge_repeated_except_unrendered(messages: Vec<Message>) -> Vec<Message> {
+pub(super) fn merge_messages_except_not_rendered(messages: Vec<Message>) -> Vec<Message> {
     let (mut unrendered, others): (Vec<_>, Vec<_>) =
         messages.into_iter().partition(|message| message.code == code::NOT_RENDERED);
     unrendered.extend(merge_messages_with_same_text(others));

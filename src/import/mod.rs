@@ -93,7 +93,7 @@ pub use yaml::{MAX_COPIED, MAX_DEPTH, MAX_DOCUMENTS, MAX_WIDTH};
 
 use tree::YamlRef;
 
-use crate::base::ColdSort;
+use crate::base::DynSort;
 use crate::world::spec::WORKLOADS_MAX;
 
 /// Parses a Kubernetes version such as `1.34`, `v1.34.2` or `v1.33.4-gke.100`.
@@ -129,7 +129,7 @@ fn import_with_inspector(
 ) -> Result<Imported, Unusable> {
     let plan = upgrade_plan::parse_upgrade_options(options.to.as_deref(), options.strategy.as_deref());
     let mut plan = plan.map_err(|message| Unusable { messages: vec![message] })?;
-    plan.server_version = files.live.as_ref().map(|live| live.server_version);
+    plan.server_version = files.live_cluster.as_ref().map(|live| live.server_version);
     plan.facts = Some(&files.facts);
     let mut objects = objects::filtered_sorted_objects(files, &options.wanted);
     let mut messages = files.messages.clone();
@@ -155,7 +155,7 @@ fn import_with_inspector(
         messages.push(no_objects_error(&messages, !objects.is_empty()));
         return Err(Unusable { messages });
     }
-    let place = |at: YamlRef<'_>| toml_output::format_location(at.location(), &files.names);
+    let place = |at: YamlRef<'_>| toml_output::format_location(at.location(), &files.file_names);
     let mut composed = compose::build_scenario(
         &objects::merge_with_generated_objects(&objects, generated),
         &plan,
@@ -163,23 +163,29 @@ fn import_with_inspector(
         &place,
         inspect,
     );
-    messages.extend(lints::lint_objects(given, &files.names, composed.version));
+    messages.extend(lints::lint_objects(given, &files.file_names, composed.version));
     lints::warn_if_no_workloads(&objects, &mut messages);
-    if files.live.is_none() {
+    if files.live_cluster.is_none() {
         messages.extend(incomplete_dump::missing_kind_warnings(given));
     }
     messages.extend(composed.messages.iter().cloned());
-    let gaps = gaps::collect_gaps(&messages, &composed.tables, &files.names, &options.wanted);
+    let gaps = gaps::collect_gaps(&messages, &composed.tables, &files.file_names, &options.wanted);
     if let Some(head) = composed.tables.first_mut() {
-        messages.extend(files.facts.add_accepted_issue_ids(head, &gaps, &composed.names));
+        messages.extend(files.facts.add_accepted_issue_ids(head, &gaps, &composed.workload_names));
     }
     composed.tables.extend(files.facts.objective_toml_table());
     // A verdict shows only the first few warnings, so those about unused facts and profiles go first.
-    messages.cold_sort_by_key(|message| ![code::UNUSED_FACT, code::UNUSED_PROFILE].contains(&message.code));
+    messages.dyn_sort_by_key(|message| ![code::UNUSED_FACT, code::UNUSED_PROFILE].contains(&message.code));
     if messages.iter().any(|message| message.is_error) {
         return Err(Unusable { messages });
     }
-    Ok(summary::build_import_result(files, given, composed, message::merge_repeated_except_unrendered(messages), gaps))
+    Ok(summary::build_import_result(
+        files,
+        given,
+        composed,
+        message::merge_messages_except_not_rendered(messages),
+        gaps,
+    ))
 }
 
 /// Rejects input with more workloads than a scenario may have, before the expensive steps run.

@@ -8,28 +8,28 @@ const MAX_NAME_LENGTH: usize = 63;
 /// Allocates names that are unique DNS labels.
 #[derive(Clone, Debug, Default)]
 pub(super) struct UniqueNameAllocator {
-    given: BTreeSet<String>,
+    used_names: BTreeSet<String>,
 }
 
 impl UniqueNameAllocator {
     /// Creates an allocator that never returns one of the `taken` names.
     pub(super) fn with_reserved(taken: &[&str]) -> UniqueNameAllocator {
-        UniqueNameAllocator { given: taken.iter().map(|name| (*name).to_owned()).collect() }
+        UniqueNameAllocator { used_names: taken.iter().map(|name| (*name).to_owned()).collect() }
     }
 
     /// Allocates the first unused name in `candidates`. If all are in use, appends a number to the last one.
     pub(super) fn allocate_first_unused(&mut self, candidates: &[&str]) -> String {
         let labels: Vec<String> = candidates.iter().map(|name| to_dns_label(name)).collect();
-        let free = labels.iter().find(|name| !self.given.contains(*name)).cloned();
+        let free = labels.iter().find(|name| !self.used_names.contains(*name)).cloned();
         let name = free.unwrap_or_else(|| {
             let last = labels.last().map_or("x", String::as_str);
             let numbered = |number: u32| {
                 let end = format!("-{number}");
                 format!("{}{end}", last[..last.len().min(MAX_NAME_LENGTH - end.len())].trim_end_matches('-'))
             };
-            (2..).map(numbered).find(|name| !self.given.contains(name)).unwrap_or_default()
+            (2..).map(numbered).find(|name| !self.used_names.contains(name)).unwrap_or_default()
         });
-        self.given.insert(name.clone());
+        self.used_names.insert(name.clone());
         name
     }
 }

@@ -7,64 +7,71 @@ use super::pattern::Pattern;
 use super::read::{Document, Files};
 use super::selector::Selector;
 use super::tree::{YamlRef, YamlValue};
-use crate::base::ColdSort;
+use crate::base::DynSort;
 
 /// A Kubernetes object, or a tool's configuration with the same `apiVersion` and `kind` header.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Object<'a> {
     pub(super) kind: Kind,
     /// The `apiVersion` field.
-    pub(super) api: &'a str,
+    pub(super) api_version: &'a str,
     /// The `kind` field, spelled as in the manifest.
-    pub(super) word: &'a str,
+    pub(super) kind_name: &'a str,
     pub(super) name: &'a str,
     /// `metadata.namespace`, or `default` if the manifest has none.
     pub(super) namespace: &'a str,
-    pub(super) at: YamlRef<'a>,
+    pub(super) yaml: YamlRef<'a>,
 }
 
 impl<'a> Object<'a> {
     /// The API group; empty for the core group.
     pub(super) fn api_group(&self) -> &'a str {
-        self.api.rsplit_once('/').map_or("", |(group, _)| group)
+        self.api_version.rsplit_once('/').map_or("", |(group, _)| group)
     }
 
     /// The kind and name for messages, such as `Deployment shop/web`.
     pub(super) fn display_name(&self) -> String {
-        match self.at.text_at("metadata.namespace") {
-            Some(namespace) => format!("{} {namespace}/{}", self.word, self.name),
-            None => format!("{} {}", self.word, self.name).trim_end().to_owned(),
+        match self.yaml.text_at("metadata.namespace") {
+            Some(namespace) => format!("{} {namespace}/{}", self.kind_name, self.name),
+            None => format!("{} {}", self.kind_name, self.name).trim_end().to_owned(),
         }
     }
 
     /// The key that two definitions of the same object share.
     pub(super) fn identity(&self) -> ObjectId<'a> {
-        let kops_cluster = || self.at.get("metadata.labels")?.field("kops.k8s.io/cluster")?.text();
-        let scope = if self.kind == Kind::KopsGroup {
+        let kops_cluster = || self.yaml.get("metadata.labels")?.field("kops.k8s.io/cluster")?.text();
+        let scope = if self.kind == Kind::KopsInstanceGroup {
             // Instance groups of different kOps clusters reuse names.
             kops_cluster().unwrap_or_default()
-        } else if matches!(self.kind, Kind::Other | Kind::Profiled | Kind::Idle | Kind::Routing) {
+        } else if matches!(self.kind, Kind::Other | Kind::KnownCustomResource | Kind::Irrelevant | Kind::RoutingConfig)
+        {
             // Unrelated API groups reuse kind names such as `Cluster`.
             self.api_group()
         } else {
             ""
         };
-        ObjectId { namespace: self.namespace, kind: self.kind, word: self.word, name: self.name, scope }
+        ObjectId {
+            namespace: self.namespace,
+            kind: self.kind,
+            kind_name: self.kind_name,
+            name: self.name,
+            api_group_or_kops_cluster: scope,
+        }
     }
 
     /// Returns `metadata.labels`.
     pub(super) fn labels(&self) -> Labels<'a> {
-        labels_at(self.at, "metadata.labels")
+        labels_at(self.yaml, "metadata.labels")
     }
 
     /// Returns the value of the annotation `name`.
     pub(super) fn annotation(&self, name: &str) -> Option<&'a str> {
-        self.at.get("metadata.annotations")?.field(name)?.text()
+        self.yaml.get("metadata.annotations")?.field(name)?.text()
     }
 
     /// Returns the kind and name of the first owner reference.
     pub(super) fn owner_kind_and_name(&self) -> Option<(&'a str, &'a str)> {
-        let owner = self.at.items_at("metadata.ownerReferences").next()?;
+        let owner = self.yaml.items_at("metadata.ownerReferences").next()?;
         Some((owner.text_at("kind")?, owner.text_at("name")?))
     }
 }
@@ -74,9 +81,9 @@ impl<'a> Object<'a> {
 pub(super) struct ObjectId<'a> {
     namespace: &'a str,
     kind: Kind,
-    word: &'a str,
+    kind_name: &'a str,
     name: &'a str,
-    scope: &'a str,
+    api_group_or_kops_cluster: &'a str,
 }
 
 /// Label keys and values, in file order.
@@ -103,8 +110,8 @@ pub struct Wanted {
 /// scenario. Several definitions of one object stay in file order.
 pub(super) fn filtered_sorted_objects<'a>(files: &'a Files, filters: &Wanted) -> Vec<Object<'a>> {
     let mut all = FlattenedObjects::from_documents(&files.documents).objects;
-    all.retain(|object| filters.includes_object(object, &files.names[object.at.file as usize]));
-    all.cold_sort_by_key(Object::identity);
+    all.retain(|object| filters.includes_object(object, &files.file_names[object.yaml.file_index as usize]));
+    all.dyn_sort_by_key(Object::identity);
     all
 }
 
@@ -117,14 +124,14 @@ pub(super) fn merge_with_generated_objects<'o, 'a>(
         return Cow::Borrowed(objects);
     }
     generated.extend(objects);
-    generated.cold_sort_by_key(Object::identity);
+    generated.dyn_sort_by_key(Object::identity);
     Cow::Owned(generated)
 }
 
 /// Whether a workload's pod template has no containers, as is typical of a kustomize patch.
 pub(super) fn template_lacks_containers(object: &Object<'_>) -> bool {
     let templated = is_workload_kind(object.kind) && object.kind != Kind::Pod;
-    templated && object.at.items_at("spec.template.spec.containers").next().is_none()
+    templated && object.yaml.items_at("spec.template.spec.containers").next().is_none()
 }
 
 impl Wanted {
@@ -132,8 +139,8 @@ impl Wanted {
         let named = format!("{}/{}", object.namespace, object.name);
         let excluded = |pattern: &Pattern| [file, object.namespace, &named].iter().any(|text| pattern.fits(text));
         // An object without `spec` may be truncated before its namespace. Keep it, so that the truncation is reported.
-        let has_default_namespace = is_namespaced(object.kind) && object.at.field("spec").is_some();
-        let namespace = object.at.text_at("metadata.namespace").is_none() && !has_default_namespace
+        let has_default_namespace = is_namespaced(object.kind) && object.yaml.field("spec").is_some();
+        let namespace = object.yaml.text_at("metadata.namespace").is_none() && !has_default_namespace
             || self.namespaces.is_empty()
             || self.namespaces.iter().any(|name| name == object.namespace);
         let selects = |selector: &Selector| !is_workload_kind(object.kind) || selector.fits(&object.labels());
@@ -148,7 +155,7 @@ pub(super) const fn is_workload_kind(kind: Kind) -> bool {
 
 const fn is_namespaced(kind: Kind) -> bool {
     is_workload_kind(kind)
-        || matches!(kind, Kind::Budget | Kind::Service | Kind::Ingress | Kind::Route | Kind::Autoscaler | Kind::Claim)
+        || matches!(kind, Kind::Pdb | Kind::Service | Kind::Ingress | Kind::Route | Kind::Hpa | Kind::Pvc)
 }
 
 /// The `apiVersion` and `kind` that a typed list such as `PodList` gives to its items.
@@ -159,15 +166,15 @@ type ListItemType<'a> = Option<(&'a str, &'a str)>;
 pub(super) struct FlattenedObjects<'a> {
     pub(super) objects: Vec<Object<'a>>,
     /// Documents and list items that lack an `apiVersion` or a `kind`.
-    pub(super) fragments: Vec<YamlRef<'a>>,
+    pub(super) untyped_documents: Vec<YamlRef<'a>>,
     has_list: bool,
 }
 
 impl<'a> FlattenedObjects<'a> {
     pub(super) fn from_documents(documents: &'a [Document]) -> FlattenedObjects<'a> {
         let mut all = FlattenedObjects::default();
-        for Document { file, node } in documents {
-            all.add_object_or_list(YamlRef { file: *file, node }, None);
+        for Document { file_index: file, node } in documents {
+            all.add_object_or_list(YamlRef { file_index: *file, node }, None);
         }
         all
     }
@@ -194,18 +201,25 @@ impl<'a> FlattenedObjects<'a> {
         }
         let header = api.or(list_item_type.map(|(api, _)| api)).zip(word.or(list_item_type.map(|(_, word)| word)));
         let Some((api, word)) = header.or_else(|| type_from_self_link(yaml)) else {
-            // Dumps of old kubectl versions have lists with neither field. kubectl prints `kind: List` last, so a
+            // Old kubectl versions print lists without `apiVersion` and `kind`. kubectl prints `kind: List` last, so a
             // list with only `apiVersion` is truncated.
             match api.is_none() && word.is_none() && yaml.field("items").is_some() {
                 true => yaml.items_at("items").for_each(|item| self.add_object_or_list(item, None)),
-                false => self.fragments.push(yaml),
+                false => self.untyped_documents.push(yaml),
             }
             return;
         };
         let group = api.rsplit_once('/').map_or("", |(group, _)| group);
         let name = yaml.text_at("metadata.name").unwrap_or_default();
         let namespace = yaml.text_at("metadata.namespace").unwrap_or("default");
-        self.objects.push(Object { kind: Kind::classify(group, word), api, word, name, namespace, at: yaml });
+        self.objects.push(Object {
+            kind: Kind::classify(group, word),
+            api_version: api,
+            kind_name: word,
+            name,
+            namespace,
+            yaml,
+        });
     }
 }
 

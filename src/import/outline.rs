@@ -34,7 +34,7 @@ fn toml_table_from_entries(entries: Vec<(Key, Value)>) -> Value {
     Value { kind: ValueKind::Table(Table { entries, place: Place::Nowhere }), place: Place::Nowhere }
 }
 
-/// The YAML parser's depth limit bounds the recursion.
+/// Converts a YAML tree to a TOML value. The YAML parser's depth limit bounds the recursion.
 fn yaml_to_toml_value(node: &YamlNode) -> Value {
     let kind = match &node.value {
         YamlValue::Scalar { text, .. } => ValueKind::String(text.to_string()),

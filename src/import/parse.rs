@@ -9,12 +9,12 @@ use super::unrendered;
 use super::yaml::{self, DuplicateKey, MAX_DOCUMENTS, MAX_WIDTH, ParseError};
 use crate::config::code as config_code;
 
-/// The remedy for input that is not in a machine-readable format.
-pub(super) const EXPORT_HELP: &str =
+/// The help text for input that is not in a machine-readable format.
+pub(super) const EXPORT_AS_YAML_HELP_TEXT: &str =
     "export objects with `kubectl get -o yaml`; `rollproof import --print-command` prints the full command";
 
 /// How kubectl starts the line that reports a failed request, such as a kind that RBAC denies.
-const SERVER_ERROR: &str = "Error from server";
+const KUBECTL_SERVER_ERROR_PREFIX: &str = "Error from server";
 
 /// The contents of a file that parses.
 #[derive(Debug, Default)]
@@ -27,7 +27,7 @@ pub(super) struct ParsedFile {
 #[derive(Debug)]
 pub(super) enum ParseFailure {
     /// The file is a template. `place` is `FILE:LINE:COLUMN` of the first action that is not valid YAML.
-    Template { place: String },
+    UnrenderedTemplate { location: String },
     /// The file is damaged or exceeds a limit.
     Invalid(Message),
 }
@@ -40,7 +40,9 @@ pub(super) fn parse_manifest_file(file_name: &str, text: &str) -> Result<ParsedF
     }
     if unrendered::is_kubectl_table(text) && !looks_like_manifest(text) {
         let text = "the input is kubectl table output, not YAML or JSON";
-        return Err(ParseFailure::Invalid(Message::error(code::NO_OBJECT, file_name, text).with_help(EXPORT_HELP)));
+        return Err(ParseFailure::Invalid(
+            Message::error(code::NO_OBJECT, file_name, text).with_help(EXPORT_AS_YAML_HELP_TEXT),
+        ));
     }
     // Check for conflict markers and kubectl errors first, because in some positions they are valid YAML.
     if let Some(error) = pieces.iter().find_map(|piece| find_conflict_or_kubectl_error(file_name, *piece)) {
@@ -49,7 +51,7 @@ pub(super) fn parse_manifest_file(file_name: &str, text: &str) -> Result<ParsedF
     let mut parsed = ParsedFile::default();
     for piece in pieces {
         let more = parse_segment(piece)
-            .map_err(|fault| describe_parse_error(file_name, text, piece.start + fault.offset(), &fault))?;
+            .map_err(|fault| describe_parse_error(file_name, text, piece.byte_offset + fault.offset(), &fault))?;
         parsed.documents.extend(more.documents);
         parsed.duplicate_keys.extend(more.duplicate_keys);
     }
@@ -64,14 +66,14 @@ pub(super) fn too_many_documents_error(place: &str) -> Message {
 
 /// Whether the text is what `kubectl get` prints instead of objects: a table or an error.
 pub(super) fn is_kubectl_table_or_error(text: &str) -> bool {
-    unrendered::is_kubectl_table(text) || text.starts_with(SERVER_ERROR)
+    unrendered::is_kubectl_table(text) || text.starts_with(KUBECTL_SERVER_ERROR_PREFIX)
 }
 
 /// Reports the first Git conflict marker or kubectl error in a segment of the file.
 fn find_conflict_or_kubectl_error(file_name: &str, segment: FileSegment<'_>) -> Option<Message> {
     let is_marker = |line: &str| line.starts_with("<<<<<<<") || line.starts_with(">>>>>>>") || line == "=======";
-    let mut lines = segment.text.lines().zip(segment.line..);
-    let (line, number) = lines.find(|(line, _)| is_marker(line) || line.starts_with(SERVER_ERROR))?;
+    let mut lines = segment.text.lines().zip(segment.first_line..);
+    let (line, number) = lines.find(|(line, _)| is_marker(line) || line.starts_with(KUBECTL_SERVER_ERROR_PREFIX))?;
     let (text, help) = match is_marker(line) {
         true => ("the file contains a Git conflict marker", "resolve the merge conflict"),
         false => (
@@ -85,13 +87,13 @@ fn find_conflict_or_kubectl_error(file_name: &str, segment: FileSegment<'_>) -> 
 fn parse_segment(segment: FileSegment<'_>) -> Result<ParsedFile, ParseError> {
     let mut duplicate_keys = Vec::new();
     if segment.text.starts_with(['{', '['])
-        && let Some(value) = json::parse_json(segment.text, segment.line, &mut duplicate_keys)
+        && let Some(value) = json::parse_json(segment.text, segment.first_line, &mut duplicate_keys)
     {
         return Ok(ParsedFile { documents: vec![value?], duplicate_keys });
     }
     let parse_yaml = |text: &str| {
         let mut duplicate_keys = Vec::new();
-        yaml::parse_documents(text, segment.line, &mut duplicate_keys)
+        yaml::parse_documents(text, segment.first_line, &mut duplicate_keys)
             .map(|documents| ParsedFile { documents, duplicate_keys })
     };
     parse_yaml(segment.text).or_else(|fault| {
@@ -108,22 +110,22 @@ fn describe_parse_error(file_name: &str, text: &str, offset: usize, error: &Pars
     let (line, column) = (text[..offset].matches('\n').count() + 1, text[line_start..offset].chars().count() + 1);
     let place = format!("{file_name}:{line}:{column}");
     ParseFailure::Invalid(match error {
-        ParseError::Copies { .. } => {
+        ParseError::TooManyAliasCopies { .. } => {
             Message::error(config_code::TOO_MUCH, place, "YAML aliases expand to more data than the import limit")
                 .with_help("replace the aliases with the values that they refer to")
         }
-        ParseError::Width { .. } => {
+        ParseError::TooManyEntries { .. } => {
             let text = format!("a list or mapping has more than {MAX_WIDTH} entries, which exceeds the import limit");
             Message::error(config_code::TOO_MUCH, place, text)
                 .with_help("omit this file; it is unlikely to be a Kubernetes manifest")
         }
-        ParseError::Documents { .. } => too_many_documents_error(&place),
-        ParseError::Template { .. } | ParseError::Syntax { .. }
+        ParseError::TooManyDocuments { .. } => too_many_documents_error(&place),
+        ParseError::UnrenderedTemplate { .. } | ParseError::Syntax { .. }
             if unrendered::template_explains_syntax_error(text, line_start) =>
         {
-            return ParseFailure::Template { place };
+            return ParseFailure::UnrenderedTemplate { location: place };
         }
-        ParseError::Template { .. } => Message::error(
+        ParseError::UnrenderedTemplate { .. } => Message::error(
             config_code::SYNTAX,
             place,
             "invalid manifest: expected a key, but found a YAML mapping or list",

@@ -1,6 +1,6 @@
 //! Writes each node pool's upgrade tool and rolling update settings, where they differ from `[strategy]`.
 
-use super::cluster::{NodePool, share_tool_or_provider};
+use super::cluster::{NodePool, strategies_share_tool_or_provider};
 use super::tables::{ScenarioTable, TomlLine, UnsupportedField, toml_string};
 use crate::strategy::per_pool::{PerPoolUpgradeTool, can_combine_strategies};
 
@@ -12,8 +12,8 @@ const PER_POOL_ONLY_SETTINGS: [&str; 2] = ["drain_and_terminate", "node_drain_ti
 pub(super) struct DetectedAndChosenStrategy<'o> {
     /// The strategy that the input indicates.
     pub(super) detected: &'static str,
-    /// The strategy of the scenario. `--strategy` replaces the detected one, but not the other tools of some node
-    /// pools.
+    /// The upgrade strategy to simulate. `--strategy` overrides the detected one, except for node pools that use a
+    /// different tool.
     pub(super) chosen: &'o str,
 }
 
@@ -29,11 +29,11 @@ pub(super) fn assign_pool_upgrade_settings(
         let own = pool_specific_upgrade_tool(pool, tools);
         let name = own.unwrap_or(tools.chosen);
         let settings = settings_supported_by_strategy(pool, name);
-        match pool.tool.as_ref().filter(|_| own.is_some()) {
+        match pool.upgrade_tool.as_ref().filter(|_| own.is_some()) {
             Some(tool) => {
                 let name =
                     TomlLine { key: "name".to_owned(), value: toml_string(name), origin: tool.name.origin.clone() };
-                pool.rows.extend(std::iter::once(name).chain(settings).map(with_strategy_prefix));
+                pool.lines.extend(std::iter::once(name).chain(settings).map(with_strategy_key_prefix));
             }
             None => followers.push((pool, settings)),
         }
@@ -46,20 +46,21 @@ pub(super) fn assign_pool_upgrade_settings(
     });
     let is_own = |row: &TomlLine| !shared.iter().any(|other| other.key == row.key);
     for (pool, settings) in followers {
-        pool.rows.extend(settings.into_iter().filter(is_own).map(with_strategy_prefix));
+        pool.lines.extend(settings.into_iter().filter(is_own).map(with_strategy_key_prefix));
     }
-    strategy.rows.retain(is_own);
-    strategy.rows.extend(shared);
+    strategy.lines.retain(is_own);
+    strategy.lines.extend(shared);
 }
 
-fn with_strategy_prefix(row: TomlLine) -> TomlLine {
+fn with_strategy_key_prefix(row: TomlLine) -> TomlLine {
     TomlLine { key: format!("strategy.{}", row.key), ..row }
 }
 
 /// Returns the node pool's upgrade tool if it differs from the cluster's. If the two tools cannot be simulated
 /// together, reports the pool's tool as not simulated and returns `None`.
 fn pool_specific_upgrade_tool(pool: &mut NodePool, tools: DetectedAndChosenStrategy<'_>) -> Option<&'static str> {
-    let is_era_of_kops = |name: &str| name.starts_with("kops") && share_tool_or_provider(name, tools.detected);
+    let is_era_of_kops =
+        |name: &str| name.starts_with("kops") && strategies_share_tool_or_provider(name, tools.detected);
     let own = pool
         .upgrade_tool_name()
         .filter(|own| *own != tools.detected && *own != tools.chosen && !is_era_of_kops(own))?;
@@ -71,8 +72,8 @@ fn pool_specific_upgrade_tool(pool: &mut NodePool, tools: DetectedAndChosenStrat
          latter for every pool",
         pool.name, tools.chosen
     );
-    if let Some(spot) = pool.named {
-        let lost = UnsupportedField { field: "upgrade tool".to_owned(), reason, spot };
+    if let Some(spot) = pool.defined_at {
+        let lost = UnsupportedField { field: "upgrade tool".to_owned(), reason, location: spot };
         pool.report_unsimulated_setting(lost, &format!("run again with `--strategy {own}`"));
     }
     None
@@ -80,16 +81,22 @@ fn pool_specific_upgrade_tool(pool: &mut NodePool, tools: DetectedAndChosenStrat
 
 /// Returns the node pool's settings that the strategy `strategy_name` supports, and lists the others as not simulated.
 fn settings_supported_by_strategy(pool: &mut NodePool, strategy_name: &str) -> Vec<TomlLine> {
-    let Some(tool) = pool.tool.as_ref().filter(|tool| share_tool_or_provider(tool.name.value, strategy_name)) else {
+    let Some(tool) =
+        pool.upgrade_tool.as_ref().filter(|tool| strategies_share_tool_or_provider(tool.name.value, strategy_name))
+    else {
         return Vec::new();
     };
-    let keys = PerPoolUpgradeTool::find(strategy_name).map_or(&[][..], |tool| tool.keys);
+    let keys = PerPoolUpgradeTool::find(strategy_name).map_or(&[][..], |tool| tool.per_pool_setting_keys);
     let (known, unknown): (Vec<TomlLine>, Vec<TomlLine>) =
-        tool.rows.iter().cloned().partition(|row| keys.contains(&row.key.as_str()));
-    if let Some(spot) = pool.named.filter(|_| tool.name.value == strategy_name && !unknown.is_empty()) {
+        tool.setting_lines.iter().cloned().partition(|row| keys.contains(&row.key.as_str()));
+    if let Some(spot) = pool.defined_at.filter(|_| tool.name.value == strategy_name && !unknown.is_empty()) {
         let keys: Vec<&str> = unknown.iter().map(|row| row.key.as_str()).collect();
         let reason = format!("strategy `{strategy_name}` has no setting for {}", keys.join(", "));
-        pool.lost.push(UnsupportedField { field: "rolling update settings".to_owned(), reason, spot });
+        pool.unsupported_fields.push(UnsupportedField {
+            field: "rolling update settings".to_owned(),
+            reason,
+            location: spot,
+        });
     }
     known
 }

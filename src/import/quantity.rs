@@ -4,16 +4,16 @@ use super::tree::YamlRef;
 use crate::config::Resource;
 
 /// The cap on an amount, in millicores or MiB. Larger quantities are valid, but no node satisfies them either.
-const MAX_AMOUNT: u64 = 1 << 30;
+const MAX_MILLICORES_OR_MIB: u64 = 1 << 30;
 
 /// CPU in millicores, or `None` if the text is not a quantity.
 pub(super) fn parse_millicores(text: &str) -> Option<u32> {
-    Resource::Cpu.read(text).map(|amount| amount.min(MAX_AMOUNT) as u32)
+    Resource::Cpu.read(text).map(|amount| amount.min(MAX_MILLICORES_OR_MIB) as u32)
 }
 
 /// Memory in MiB, or `None` if the text is not a quantity.
 pub(super) fn parse_mebibytes(text: &str) -> Option<u32> {
-    Resource::Memory.read(text).map(|amount| amount.min(MAX_AMOUNT) as u32)
+    Resource::Memory.read(text).map(|amount| amount.min(MAX_MILLICORES_OR_MIB) as u32)
 }
 
 /// Reads millicores and MiB from a resource list such as `requests`. Each is `None` if it is missing or invalid.

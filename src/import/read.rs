@@ -10,7 +10,7 @@ use super::kustomize::{self, Kustomization, KustomizeRole};
 use super::live::LiveClusterInfo;
 use super::message::{Message, Unusable, code};
 use super::objects::FlattenedObjects;
-use super::parse::{self, EXPORT_HELP, ParseFailure, ParsedFile};
+use super::parse::{self, EXPORT_AS_YAML_HELP_TEXT, ParseFailure, ParsedFile};
 use super::pattern::Pattern;
 use super::sniff::{looks_like_manifest, names_a_kind};
 use super::tree::{YamlNode, YamlRef};
@@ -32,7 +32,7 @@ const STDIN_NAME: &str = "<stdin>";
 /// A parsed YAML or JSON document, with the index of its file.
 #[derive(Clone, Debug)]
 pub(super) struct Document {
-    pub(super) file: u32,
+    pub(super) file_index: u32,
     pub(super) node: YamlNode,
 }
 
@@ -46,32 +46,32 @@ pub(super) struct SkippedFile {
 /// The end of a file in YAML block style, where no syntax shows whether the file is complete.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct BlockYamlFileEnd {
-    /// The last line that is not blank.
+    /// The number of the file's last non-blank line.
     pub(super) line: u32,
     pub(super) has_final_newline: bool,
 }
 
-const NOT_A_MANIFEST: &str = "not a Kubernetes manifest";
-const WRITTEN_BY_ADVISE: &str = "written by `rollproof advise --patch`";
+const NOT_A_MANIFEST_SKIP_REASON: &str = "not a Kubernetes manifest";
+const ADVISE_OUTPUT_SKIP_REASON: &str = "written by `rollproof advise --patch`";
 
 /// The parsed input of an import.
 #[derive(Clone, Debug, Default)]
 pub struct Files {
-    pub(super) names: Vec<String>,
+    pub(super) file_names: Vec<String>,
     pub(super) documents: Vec<Document>,
     pub(super) messages: Vec<Message>,
     /// The server version and missing permissions, if the input includes a live cluster.
-    pub(super) live: Option<LiveClusterInfo>,
+    pub(super) live_cluster: Option<LiveClusterInfo>,
     pub(super) skipped: Vec<SkippedFile>,
     pub(super) facts: super::facts::FactsFile,
     pub(super) profiles: super::profiles::Profiles,
     kustomizations: Vec<Kustomization>,
-    /// The role of each file in `names`. Known only after all files are read.
-    roles: Vec<KustomizeRole>,
+    /// How the kustomizations use each input file, by file index. Known only after all files are read.
+    kustomize_roles: Vec<KustomizeRole>,
     /// The end of each block-style YAML file, by file index. A file that ends with a closing bracket is complete and
     /// has no entry.
-    open_ends: BTreeMap<u32, BlockYamlFileEnd>,
-    bytes: u64,
+    block_yaml_ends: BTreeMap<u32, BlockYamlFileEnd>,
+    total_bytes: u64,
 }
 
 impl Files {
@@ -112,24 +112,24 @@ impl Files {
 
     /// Formats the location of a value as `FILE:LINE`.
     pub(super) fn format_location(&self, yaml: YamlRef<'_>) -> String {
-        toml_output::format_location(yaml.location(), &self.names)
+        toml_output::format_location(yaml.location(), &self.file_names)
     }
 
     /// Returns the kustomize role of the file that contains a value.
     pub(super) fn kustomize_role(&self, yaml: YamlRef<'_>) -> &KustomizeRole {
-        self.roles.get(yaml.file as usize).unwrap_or(&KustomizeRole::Standalone)
+        self.kustomize_roles.get(yaml.file_index as usize).unwrap_or(&KustomizeRole::Standalone)
     }
 
     /// The end of the file that contains a value, unless a closing bracket shows that the file is complete.
     pub(super) fn end_of_block_yaml_file(&self, yaml: YamlRef<'_>) -> Option<BlockYamlFileEnd> {
-        self.open_ends.get(&yaml.file).copied()
+        self.block_yaml_ends.get(&yaml.file_index).copied()
     }
 
     /// Runs the checks that need all files, and fails if any file had an error.
     pub(super) fn run_cross_file_checks(mut self) -> Result<Files, Unusable> {
         self.remove_kustomize_patches();
         let mut errors = Vec::new();
-        for documents in self.documents.chunk_by(|a, b| a.file == b.file) {
+        for documents in self.documents.chunk_by(|a, b| a.file_index == b.file_index) {
             errors.extend(damaged_objects::check_api_version_kind_and_name(
                 &FlattenedObjects::from_documents(documents),
                 &self,
@@ -148,13 +148,15 @@ impl Files {
     /// Removes the documents of kustomize patches, which are not objects of their own.
     fn remove_kustomize_patches(&mut self) {
         let kustomize::FileRoles { roles, warnings } =
-            kustomize::assign_kustomize_roles(&self.kustomizations, &self.names);
+            kustomize::assign_kustomize_roles(&self.kustomizations, &self.file_names);
         self.messages.extend(warnings);
-        self.documents
-            .retain(|document| !matches!(roles[document.file as usize], KustomizeRole::Patch | KustomizeRole::Advice));
-        let advice = self.names.iter().zip(&roles).filter(|(_, role)| **role == KustomizeRole::Advice);
-        self.skipped.extend(advice.map(|(name, _)| SkippedFile { name: name.clone(), reason: WRITTEN_BY_ADVISE }));
-        self.roles = roles;
+        self.documents.retain(|document| {
+            !matches!(roles[document.file_index as usize], KustomizeRole::Patch | KustomizeRole::WrittenByAdvise)
+        });
+        let advice = self.file_names.iter().zip(&roles).filter(|(_, role)| **role == KustomizeRole::WrittenByAdvise);
+        self.skipped
+            .extend(advice.map(|(name, _)| SkippedFile { name: name.clone(), reason: ADVISE_OUTPUT_SKIP_REASON }));
+        self.kustomize_roles = roles;
     }
 
     fn push_error(&mut self, code: &'static str, place: &str, text: impl Into<String>, help: &str) {
@@ -170,21 +172,23 @@ impl Files {
             Err(far) => return self.report_directory_limit_exceeded(&name, &far),
         };
         let size = |entry: &WalkEntry| if let WalkEntry::File(_, size) = entry { *size } else { 0 };
-        if entries.iter().map(size).fold(self.bytes, u64::saturating_add) > MAX_BYTES {
+        if entries.iter().map(size).fold(self.total_bytes, u64::saturating_add) > MAX_BYTES {
             return self.report_file_too_large(&name);
         }
         for entry in &entries {
             let place = |path: &Path| path.display().to_string();
             match entry {
                 WalkEntry::File(path, _) => self.read_file(path, false),
-                WalkEntry::Chart(path) => self.messages.push(unrendered::unrendered_helm_chart_warning(&place(path))),
-                WalkEntry::Unreachable { path, error, is_manifest } => {
+                WalkEntry::HelmChart(path) => {
+                    self.messages.push(unrendered::unrendered_helm_chart_warning(&place(path)))
+                }
+                WalkEntry::UnreadablePath { path, error, is_manifest } => {
                     let text = format!("cannot read this path or the target of this symbolic link: {error}");
                     let message = Message::warning(config_code::UNREADABLE, place(path), text)
                         .with_help("restore the missing file, or remove the link");
                     self.messages.push(Message { is_error: *is_manifest, ..message });
                 }
-                WalkEntry::Link(path) => {
+                WalkEntry::DirectorySymlink(path) => {
                     let message = Message::warning(
                         config_code::UNREADABLE,
                         place(path),
@@ -194,7 +198,7 @@ impl Files {
                         message.with_help("if the linked directory contains manifests, pass it as a separate argument"),
                     );
                 }
-                WalkEntry::Closed(path, error) => {
+                WalkEntry::UnreadableDirectory(path, error) => {
                     self.push_error(
                         config_code::UNREADABLE,
                         &place(path),
@@ -204,7 +208,7 @@ impl Files {
                 }
             }
         }
-        if entries.iter().all(|entry| matches!(entry, WalkEntry::Link(_))) && exclude.is_empty() {
+        if entries.iter().all(|entry| matches!(entry, WalkEntry::DirectorySymlink(_))) && exclude.is_empty() {
             let help = "pass a directory that contains .yaml, .yml or .json files, or pass the files directly";
             self.push_error(code::NO_OBJECT, &name, "the directory contains no YAML or JSON files", help);
         }
@@ -213,11 +217,11 @@ impl Files {
     fn report_directory_limit_exceeded(&mut self, name: &str, error: &WalkLimitError) {
         let help = "pass only the directory that contains the manifests, or pass the files directly";
         match error {
-            WalkLimitError::Wide => {
+            WalkLimitError::TooManyEntries => {
                 let text = format!("the directory contains more than {MAX_ENTRIES} files and subdirectories");
                 self.push_error(config_code::TOO_MUCH, name, text, help);
             }
-            WalkLimitError::Deep(path) => {
+            WalkLimitError::TooDeep(path) => {
                 let text = format!("directories are nested more than {MAX_LEVELS} levels deep");
                 self.push_error(config_code::TOO_MUCH, &path.display().to_string(), text, help);
             }
@@ -233,11 +237,11 @@ impl Files {
             return self.push_error(config_code::UNREADABLE, &name, "this path is a device, not a regular file", help);
         }
         let size = metadata.map_or(0, |metadata| metadata.len());
-        if self.bytes.saturating_add(size) > MAX_BYTES {
+        if self.total_bytes.saturating_add(size) > MAX_BYTES {
             return self.report_file_too_large(&name);
         }
         let mut bytes = Vec::with_capacity(size as usize);
-        let left = MAX_BYTES - self.bytes;
+        let left = MAX_BYTES - self.total_bytes;
         match File::open(path).and_then(|file| file.take(left + 1).read_to_end(&mut bytes)) {
             Err(error) => self.push_error(config_code::UNREADABLE, &name, format!("cannot read the file: {error}"), ""),
             Ok(read) if read as u64 > left => self.report_file_too_large(&name),
@@ -253,7 +257,7 @@ impl Files {
     }
 
     fn read_stdin(&mut self, stdin: &mut dyn Read) {
-        let (mut bytes, left) = (Vec::new(), MAX_BYTES - self.bytes);
+        let (mut bytes, left) = (Vec::new(), MAX_BYTES - self.total_bytes);
         let read = stdin.take(STDIN_SNIFF_BYTES as u64).read_to_end(&mut bytes).and_then(|read| {
             match read < STDIN_SNIFF_BYTES {
                 true => Ok(true),
@@ -269,7 +273,7 @@ impl Files {
                 code::NO_OBJECT,
                 STDIN_NAME,
                 format!("no Kubernetes objects found in the first {} MiB of the input", STDIN_SNIFF_BYTES >> 20),
-                EXPORT_HELP,
+                EXPORT_AS_YAML_HELP_TEXT,
             ),
             Ok(true) if bytes.len() as u64 > left => self.report_file_too_large(STDIN_NAME),
             Ok(true) => self.parse_file_contents(STDIN_NAME.to_owned(), bytes, true),
@@ -278,23 +282,23 @@ impl Files {
 
     /// Parses the contents of one file. `named_by_user` is false for a file that was found in a directory.
     pub(super) fn parse_file_contents(&mut self, name: String, bytes: Vec<u8>, named_by_user: bool) {
-        self.bytes += bytes.len() as u64;
-        self.names.push(name.clone());
+        self.total_bytes += bytes.len() as u64;
+        self.file_names.push(name.clone());
         let text = match decode_text(&name, bytes, named_by_user) {
             Ok(Some(text)) => text,
-            Ok(None) => return self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST }),
+            Ok(None) => return self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST_SKIP_REASON }),
             Err(error) => return self.messages.push(error),
         };
         if terraform::is_terraform_file(&name, &text) {
             if !self.add_terraform_file(&name, &text) {
-                self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST });
+                self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST_SKIP_REASON });
             }
             return;
         }
         if !named_by_user && unrendered::has_template_file_extension(&name) {
             return match looks_like_manifest(&text) {
                 true => self.messages.push(unrendered::template_file_warning(&name)),
-                false => self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST }),
+                false => self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST_SKIP_REASON }),
             };
         }
         let is_expected = || {
@@ -307,21 +311,21 @@ impl Files {
                 self.messages.push(parse::too_many_documents_error(&name));
             }
             Ok(parsed) => self.add_documents(name, &text, parsed, named_by_user),
-            Err(ParseFailure::Template { place })
+            Err(ParseFailure::UnrenderedTemplate { location: place })
                 if is_expected() || unrendered::has_top_level_template_action(&text) =>
             {
                 self.messages.push(unrendered::go_template_warning(&place));
             }
             Err(ParseFailure::Invalid(error)) if is_expected() => self.messages.push(error),
-            Err(ParseFailure::Template { .. } | ParseFailure::Invalid(_)) => {
-                self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST });
+            Err(ParseFailure::UnrenderedTemplate { .. } | ParseFailure::Invalid(_)) => {
+                self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST_SKIP_REASON });
             }
         }
     }
 
-    /// Adds the documents of the last file in `names`.
+    /// Adds the parsed YAML or JSON documents of the most recently registered input file.
     fn add_documents(&mut self, name: String, text: &str, parsed: ParsedFile, named_by_user: bool) {
-        let file = self.names.len() as u32 - 1;
+        let file = self.file_names.len() as u32 - 1;
         let (first, known_kustomizations) = (self.documents.len(), self.kustomizations.len());
         let is_empty = parsed.documents.iter().all(YamlNode::is_null);
         for node in parsed.documents.into_iter().filter(|node| !node.is_null()) {
@@ -330,19 +334,21 @@ impl Files {
             } else {
                 node
             };
-            if let Some(kustomization) = Kustomization::from_document(YamlRef { file, node: &node }, &name, text) {
+            if let Some(kustomization) =
+                Kustomization::from_document(YamlRef { file_index: file, node: &node }, &name, text)
+            {
                 self.kustomizations.push(kustomization);
                 continue;
             }
             self.messages.extend(unrendered::gitops_resource_warning(&node, &format!("{name}:{}", node.line)));
-            self.documents.push(Document { file, node });
+            self.documents.push(Document { file_index: file, node });
         }
         let documents = &self.documents[first..];
         if !FlattenedObjects::from_documents(documents).is_manifest()
             && known_kustomizations == self.kustomizations.len()
         {
             if !named_by_user && !is_empty {
-                return self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST });
+                return self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST_SKIP_REASON });
             }
             let compose = documents.iter().find_map(|document| unrendered::compose_file_warning(&document.node, &name));
             let empty = || Message::warning(code::NO_OBJECT, &name, "the file contains no Kubernetes objects");
@@ -350,7 +356,7 @@ impl Files {
         }
         if !text.trim_end().ends_with([']', '}']) {
             let line = text.trim_end().lines().count() as u32;
-            self.open_ends.insert(file, BlockYamlFileEnd { line, has_final_newline: text.ends_with('\n') });
+            self.block_yaml_ends.insert(file, BlockYamlFileEnd { line, has_final_newline: text.ends_with('\n') });
         }
         for duplicate in parsed.duplicate_keys {
             let key = duplicate.key.map(|key| format!(" `{key}`")).unwrap_or_default();

@@ -11,10 +11,10 @@ use super::message::{Message, code};
 use super::subprocess::{self, ProgramOutput, RunError};
 
 /// The time limit for kustomize or helm. An estimate: enough to clone the remote bases of a kustomization.
-const TIME_LIMIT: Duration = Duration::from_secs(300);
+const RENDER_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The file names that mark a directory as a kustomization or a Helm chart, in order of precedence.
-const MARKER_FILES: [(&str, RenderTool); 4] = [
+const RENDER_TOOL_BY_MARKER_FILE: [(&str, RenderTool); 4] = [
     ("kustomization.yaml", RenderTool::Kustomize),
     ("kustomization.yml", RenderTool::Kustomize),
     ("Kustomization", RenderTool::Kustomize),
@@ -49,7 +49,7 @@ impl HelmOrKustomizeDir {
     /// Recognizes a kustomization or a chart, given as its directory or as its `kustomization.yaml` or `Chart.yaml`.
     /// Subdirectories are not searched: a base and its overlays are alternatives, and only the user can choose.
     pub(super) fn detect(path: &Path) -> Option<HelmOrKustomizeDir> {
-        MARKER_FILES.iter().find_map(|&(marker, tool)| {
+        RENDER_TOOL_BY_MARKER_FILE.iter().find_map(|&(marker, tool)| {
             let file = if path.is_dir() { path.join(marker) } else { path.to_owned() };
             let parent = file.parent().filter(|_| file.ends_with(marker) && file.is_file())?;
             let directory = if parent.as_os_str().is_empty() { Path::new(".") } else { parent };
@@ -69,7 +69,7 @@ impl HelmOrKustomizeDir {
             // The leading `./` keeps the tool from taking the directory for a flag or a repository URL.
             command.args(arguments).arg(Path::new(".").join(&self.directory));
             let shown = format!("{} {} {place}", command.get_program().display(), arguments.join(" "));
-            subprocess::run_with_timeout(&mut command, TIME_LIMIT, cancel_flag)
+            subprocess::run_with_timeout(&mut command, RENDER_TIMEOUT, cancel_flag)
                 .map(|output| manifests_from_output(output, &shown, &place))
         };
         match self.tool {

@@ -8,38 +8,38 @@
 pub(super) struct FileSegment<'t> {
     pub(super) text: &'t str,
     /// The segment's byte offset in the file.
-    pub(super) start: usize,
+    pub(super) byte_offset: usize,
     /// The number of the segment's first line, starting at 1.
-    pub(super) line: u32,
+    pub(super) first_line: u32,
 }
 
 /// The markers around each container's logs in `kubectl cluster-info dump`. Source: kubectl
 /// `pkg/cmd/clusterinfo/clusterinfo_dump.go`.
-const LOG_MARKERS: (&str, &str) = ("==== START logs", "==== END logs");
+const CONTAINER_LOG_START_END_MARKERS: (&str, &str) = ("==== START logs", "==== END logs");
 
 /// The line after which `helm install --dry-run` prints the free-form notes of a chart.
-const HELM_NOTES: &str = "NOTES:";
+const HELM_NOTES_HEADING: &str = "NOTES:";
 
 /// Splits a text into YAML and JSON segments, and skips container logs and Helm notes.
 pub(super) fn split_yaml_and_json_segments(text: &str) -> Vec<FileSegment<'_>> {
-    let mut cutter = SegmentSplitter { text, at: 0, line: 1, pieces: Vec::new() };
-    while cutter.at < text.len() {
+    let mut cutter = SegmentSplitter { text, offset: 0, line: 1, segments: Vec::new() };
+    while cutter.offset < text.len() {
         cutter.split_next_segment();
     }
-    cutter.pieces
+    cutter.segments
 }
 
 struct SegmentSplitter<'t> {
     text: &'t str,
-    /// The byte offset of the remaining text. `line` is its line number.
-    at: usize,
+    /// The byte offset at which the unprocessed text starts.
+    offset: usize,
     line: u32,
-    pieces: Vec<FileSegment<'t>>,
+    segments: Vec<FileSegment<'t>>,
 }
 
 impl SegmentSplitter<'_> {
     fn split_next_segment(&mut self) {
-        let rest = &self.text[self.at..];
+        let rest = &self.text[self.offset..];
         let content = rest.trim_start();
         let blank = &rest[..rest.len() - content.len()];
         // Indentation is significant in YAML, so the first line keeps it.
@@ -49,8 +49,8 @@ impl SegmentSplitter<'_> {
             self.skip_bytes(skipped);
         } else if is_helm_notes(rest) {
             self.skip_bytes(end_of_helm_notes(rest));
-        } else if rest.starts_with(LOG_MARKERS.0) {
-            let end = rest.find(LOG_MARKERS.1).map_or(rest.len(), |end| end_of_line(rest, end));
+        } else if rest.starts_with(CONTAINER_LOG_START_END_MARKERS.0) {
+            let end = rest.find(CONTAINER_LOG_START_END_MARKERS.1).map_or(rest.len(), |end| end_of_line(rest, end));
             self.skip_bytes(end);
         } else if rest.starts_with(['{', '[']) {
             self.take_segment(end_of_json(rest));
@@ -60,19 +60,24 @@ impl SegmentSplitter<'_> {
     }
 
     fn take_segment(&mut self, length: usize) {
-        self.pieces.push(FileSegment { text: &self.text[self.at..self.at + length], start: self.at, line: self.line });
+        self.segments.push(FileSegment {
+            text: &self.text[self.offset..self.offset + length],
+            byte_offset: self.offset,
+            first_line: self.line,
+        });
         self.skip_bytes(length);
     }
 
     fn skip_bytes(&mut self, length: usize) {
-        let passed = &self.text.as_bytes()[self.at..self.at + length];
+        let passed = &self.text.as_bytes()[self.offset..self.offset + length];
         self.line += passed.iter().filter(|byte| **byte == b'\n').count() as u32;
-        self.at += length;
+        self.offset += length;
     }
 }
 
 fn is_helm_notes(text: &str) -> bool {
-    text.strip_prefix(HELM_NOTES).is_some_and(|rest| rest.lines().next().is_none_or(|rest| rest.trim().is_empty()))
+    text.strip_prefix(HELM_NOTES_HEADING)
+        .is_some_and(|rest| rest.lines().next().is_none_or(|rest| rest.trim().is_empty()))
 }
 
 /// Returns the offset at which Helm's notes end: the end of the text, or a `---` that starts an appended manifest.
@@ -124,17 +129,19 @@ fn end_of_json_string(bytes: &[u8], mut offset: usize) -> usize {
 /// Returns the offset of the first line that starts JSON, logs, Helm notes, or another object without a `---` before
 /// it, as in the output of `cat *.yaml`.
 fn end_of_yaml(text: &str) -> usize {
-    const HEADER_KEYS: [&str; 2] = ["apiVersion:", "kind:"];
+    const MANIFEST_HEADER_KEYS: [&str; 2] = ["apiVersion:", "kind:"];
     let (mut at, mut seen) = (0, [false; 2]);
     while at < text.len() {
         let rest = &text[at..];
-        if at > 0 && (rest.starts_with('{') || rest.starts_with(LOG_MARKERS.0) || is_helm_notes(rest)) {
+        if at > 0
+            && (rest.starts_with('{') || rest.starts_with(CONTAINER_LOG_START_END_MARKERS.0) || is_helm_notes(rest))
+        {
             return at;
         }
         if rest.starts_with("---") {
             seen = [false; 2];
         }
-        for (key, seen) in HEADER_KEYS.iter().zip(&mut seen) {
+        for (key, seen) in MANIFEST_HEADER_KEYS.iter().zip(&mut seen) {
             if rest.starts_with(key) && std::mem::replace(seen, true) {
                 return at;
             }
@@ -160,8 +167,8 @@ pub(super) fn blank_out_log_lines(text: &str) -> Option<String> {
 
 /// Whether a line is a sentence that a program printed. Shorter lines may be the remains of a key and its value.
 fn is_log_message(line: &str) -> bool {
-    const MIN_WORDS: usize = 3;
-    if !line.starts_with(char::is_alphabetic) || line.split_whitespace().count() < MIN_WORDS {
+    const MIN_WORDS_IN_LOG_MESSAGE: usize = 3;
+    if !line.starts_with(char::is_alphabetic) || line.split_whitespace().count() < MIN_WORDS_IN_LOG_MESSAGE {
         return false;
     }
     // A key is a single word before a colon.
@@ -176,7 +183,7 @@ mod tests {
     fn concatenated_json_values_are_split_and_container_logs_are_skipped() {
         let text = "{\n \"a\": \"}{\\\"\"\n}\n{}\n==== START logs for x ====\n{\"level\":\"info\"}\n==== END logs for x ====\n[1]\n";
         let found: Vec<(&str, u32)> =
-            split_yaml_and_json_segments(text).iter().map(|piece| (piece.text, piece.line)).collect();
+            split_yaml_and_json_segments(text).iter().map(|piece| (piece.text, piece.first_line)).collect();
         assert_eq!(found, [("{\n \"a\": \"}{\\\"\"\n}", 1), ("{}", 4), ("[1]", 8)]);
     }
 

@@ -2,7 +2,7 @@
 
 use super::tree::YamlRef;
 pub use crate::config::selector::Selector;
-use crate::config::selector::{Operator, Requirement};
+use crate::config::selector::{LabelRequirement, Operator};
 
 impl Selector {
     /// Reads a LabelSelector with `matchLabels` and `matchExpressions`. An empty selector matches everything.
@@ -14,11 +14,11 @@ impl Selector {
 
     /// Reads a plain map of labels, such as a Service's `selector` or a `nodeSelector`.
     pub(super) fn from_label_map(yaml: Option<YamlRef<'_>>) -> Selector {
-        let rule = |(key, value): (&str, YamlRef<'_>)| Requirement {
+        let rule = |(key, value): (&str, YamlRef<'_>)| LabelRequirement {
             key: key.to_owned(),
-            test: Operator::In(vec![value.text().unwrap_or_default().to_owned()]),
+            operator: Operator::In(vec![value.text().unwrap_or_default().to_owned()]),
         };
-        Selector { rules: yaml.into_iter().flat_map(YamlRef::map_entries).map(rule).collect() }
+        Selector { requirements: yaml.into_iter().flat_map(YamlRef::map_entries).map(rule).collect() }
     }
 
     /// Adds requirements of the form `{key, operator, values}`.
@@ -30,12 +30,13 @@ impl Selector {
             let test = match at.text_at("operator") {
                 Some("NotIn") => Operator::NotIn(values),
                 Some("Exists") => Operator::Exists,
-                Some("DoesNotExist") => Operator::Missing,
-                Some("Gt") => Operator::Above(number()),
-                Some("Lt") => Operator::Below(number()),
+                Some("DoesNotExist") => Operator::DoesNotExist,
+                Some("Gt") => Operator::GreaterThan(number()),
+                Some("Lt") => Operator::LessThan(number()),
                 Some(_) | None => Operator::In(values),
             };
-            self.rules.push(Requirement { key: at.text_at("key").unwrap_or_default().to_owned(), test });
+            self.requirements
+                .push(LabelRequirement { key: at.text_at("key").unwrap_or_default().to_owned(), operator: test });
         }
     }
 }

@@ -11,7 +11,7 @@ pub(super) fn ensure_single_cluster(objects: &mut Vec<Object<'_>>, files: &Files
     let is_definition = |object: &Object<'_>| {
         matches!(
             object.kind,
-            Kind::KopsCluster | Kind::ClusterApi | Kind::Eksctl | Kind::Local | Kind::TerraformCluster
+            Kind::KopsCluster | Kind::CapiCluster | Kind::Eksctl | Kind::KindClusterConfig | Kind::TerraformCluster
         )
     };
     let all: Vec<Object<'_>> = objects.iter().filter(|object| is_definition(object)).copied().collect();
@@ -24,21 +24,21 @@ pub(super) fn ensure_single_cluster(objects: &mut Vec<Object<'_>>, files: &Files
         let text = format!(
             "{} clusters are defined in the input, but a scenario describes only one; the first is at {}",
             all.len(),
-            files.format_location(first.at)
+            files.format_location(first.yaml)
         );
-        return Some(Message::error(code::DOUBTFUL, files.format_location(all[1].at), text).with_help(help));
+        return Some(Message::error(code::DOUBTFUL, files.format_location(all[1].yaml), text).with_help(help));
     }
-    let plane = first.at.text_at("spec.controlPlaneRef.name");
+    let plane = first.yaml.text_at("spec.controlPlaneRef.name");
     objects.retain(|object| match object.kind {
-        Kind::KopsCluster | Kind::ClusterApi | Kind::Eksctl | Kind::Local | Kind::TerraformCluster => {
-            object.at.location() == first.at.location() && object.name == first.name
+        Kind::KopsCluster | Kind::CapiCluster | Kind::Eksctl | Kind::KindClusterConfig | Kind::TerraformCluster => {
+            object.yaml.location() == first.yaml.location() && object.name == first.name
         }
-        Kind::KopsGroup => {
+        Kind::KopsInstanceGroup => {
             let own = object.labels().contains(&("kops.k8s.io/cluster", first.name));
             first.kind == Kind::KopsCluster && own
         }
-        Kind::Machines => object.at.text_at("spec.clusterName") == Some(first.name),
-        Kind::ControlPlane => first.kind == Kind::ClusterApi && plane == Some(object.name),
+        Kind::CapiMachineGroup => object.yaml.text_at("spec.clusterName") == Some(first.name),
+        Kind::CapiControlPlane => first.kind == Kind::CapiCluster && plane == Some(object.name),
         _ => true,
     });
     let text = format!(

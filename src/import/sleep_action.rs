@@ -16,9 +16,9 @@ pub(super) fn check_sleep_within_grace_period(objects: &[Object<'_>], files: &Fi
     // A kustomization that is not built may raise the grace period.
     for object in objects
         .iter()
-        .filter(|it| is_workload_kind(it.kind) && *files.kustomize_role(it.at) == KustomizeRole::Standalone)
+        .filter(|it| is_workload_kind(it.kind) && *files.kustomize_role(it.yaml) == KustomizeRole::Standalone)
     {
-        let Some(pod) = object.at.get(if object.kind == Kind::Pod { "spec" } else { "spec.template.spec" }) else {
+        let Some(pod) = object.yaml.get(if object.kind == Kind::Pod { "spec" } else { "spec.template.spec" }) else {
             continue;
         };
         let grace = pod.u64_at("terminationGracePeriodSeconds").unwrap_or(DEFAULT_GRACE_SECONDS);

@@ -31,28 +31,29 @@ pub fn is_manifests(bytes: &[u8]) -> bool {
 /// Whether the bytes contain both a type field such as `apiVersion` and a `metadata` field. A stream without these two
 /// fields in its first megabytes is unlikely to contain Kubernetes objects.
 pub fn names_a_kind(bytes: &[u8]) -> bool {
-    const TYPE_MARKERS: [&[u8]; 4] = [b"apiVersion", b"\"kind\"", b"a\0p\0i\0V\0", b"\"Items\""];
-    const METADATA_MARKERS: [&[u8]; 3] = [b"metadata", b"m\0e\0t\0a\0d\0", b"\"ObjectMeta\""];
+    const TYPE_FIELD_BYTE_PATTERNS: [&[u8]; 4] = [b"apiVersion", b"\"kind\"", b"a\0p\0i\0V\0", b"\"Items\""];
+    const METADATA_FIELD_BYTE_PATTERNS: [&[u8]; 3] = [b"metadata", b"m\0e\0t\0a\0d\0", b"\"ObjectMeta\""];
     let names = |words: &[&[u8]]| (0..bytes.len()).any(|at| words.iter().any(|word| bytes[at..].starts_with(word)));
-    names(&TYPE_MARKERS) && names(&METADATA_MARKERS) || names(&[b"\"terraform_version\""])
+    names(&TYPE_FIELD_BYTE_PATTERNS) && names(&METADATA_FIELD_BYTE_PATTERNS) || names(&[b"\"terraform_version\""])
 }
 
 /// Whether text that does not parse was meant to be a manifest, as opposed to another tool's YAML or JSON.
 pub(super) fn looks_like_manifest(text: &str) -> bool {
     // Azure templates and Grafana have an `apiVersion` too, but their values start with a digit.
-    let has_api = texts_after_key(text, "apiVersion").any(|value| !value.starts_with(|c: char| c.is_ascii_digit()));
-    let has = |key: &str| texts_after_key(text, key).next().is_some();
+    let has_api = texts_following_yaml_or_json_key(text, "apiVersion")
+        .any(|value| !value.starts_with(|c: char| c.is_ascii_digit()));
+    let has = |key: &str| texts_following_yaml_or_json_key(text, key).next().is_some();
     let mut code = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
     let is_stub = code.clone().next().is_some() && code.all(is_truncated_manifest_header);
     has_api || has("kind") && (has("metadata") || has("spec")) || is_stub
 }
 
 /// The text after each occurrence of `key` as a YAML or JSON key.
-fn texts_after_key<'t>(text: &'t str, key: &'t str) -> impl Iterator<Item = &'t str> {
-    const PADDING: [char; 4] = ['"', '\'', ' ', '\t'];
+fn texts_following_yaml_or_json_key<'t>(text: &'t str, key: &'t str) -> impl Iterator<Item = &'t str> {
+    const QUOTE_AND_SPACE_CHARS: [char; 4] = ['"', '\'', ' ', '\t'];
     text.match_indices(key).filter_map(move |(at, _)| {
-        let value = text[at + key.len()..].trim_start_matches(PADDING).strip_prefix(':')?;
-        (!text[..at].ends_with(char::is_alphanumeric)).then(|| value.trim_start_matches(PADDING))
+        let value = text[at + key.len()..].trim_start_matches(QUOTE_AND_SPACE_CHARS).strip_prefix(':')?;
+        (!text[..at].ends_with(char::is_alphanumeric)).then(|| value.trim_start_matches(QUOTE_AND_SPACE_CHARS))
     })
 }
 

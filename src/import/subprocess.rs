@@ -33,7 +33,7 @@ pub(super) enum RunError {
 }
 
 impl RunError {
-    /// The error for the user; `place` names the input that `program` was to read.
+    /// Converts the error to a user-facing message. `place` names the input that `program` was run on.
     pub(super) fn to_message(&self, program: &str, place: &str) -> Message {
         let error = |text: String| Message::error(code::PROGRAM, place, text);
         match self {

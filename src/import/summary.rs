@@ -45,11 +45,11 @@ pub struct Imported {
     pub workloads: Vec<Workload>,
     /// Each workload's name in the scenario, with the `FILE:LINE` of its object.
     pub places: Vec<(String, String)>,
-    kinds: Vec<(String, usize, Kind)>,
+    object_counts_by_kind: Vec<(String, usize, Kind)>,
     pub(super) tables: Vec<ScenarioTable>,
-    names: Vec<String>,
+    file_names: Vec<String>,
     skipped: Vec<SkippedFile>,
-    gaps: Vec<ReportedUnsimulatedInput>,
+    unsimulated_inputs: Vec<ReportedUnsimulatedInput>,
     /// The path of the facts file; empty without one.
     facts_file: String,
 }
@@ -63,12 +63,12 @@ pub(super) fn build_import_result(
 ) -> Imported {
     let mut kinds: BTreeMap<(Kind, &str), usize> = BTreeMap::new();
     for object in objects {
-        *kinds.entry((object.kind, object.word)).or_default() += 1;
+        *kinds.entry((object.kind, object.kind_name)).or_default() += 1;
     }
     let mut counts = Counts::default();
     for table in &draft.tables {
-        counts.lost += table.lost.len();
-        for row in &table.rows {
+        counts.lost += table.unsupported_fields.len();
+        for row in &table.lines {
             match row.origin {
                 Origin::Taken(_) => counts.taken += 1,
                 Origin::Guessed(_) => counts.guessed += 1,
@@ -77,22 +77,22 @@ pub(super) fn build_import_result(
         }
     }
     Imported {
-        scenario: render_scenario(&draft.tables, &files.names)
+        scenario: render_scenario(&draft.tables, &files.file_names)
             + &gaps::render_gaps_as_toml(&gaps)
             + &super::assumed::render_assumptions_toml(&draft.tables),
         messages,
         counts,
-        apps: draft.apps,
-        machines: draft.machines,
+        apps: draft.workload_count,
+        machines: draft.node_count,
         objects: objects.len(),
         workloads: draft.workloads,
-        places: draft.places,
-        kinds: kinds.into_iter().map(|((kind, word), count)| (word.to_owned(), count, kind)).collect(),
+        places: draft.workload_locations,
+        object_counts_by_kind: kinds.into_iter().map(|((kind, word), count)| (word.to_owned(), count, kind)).collect(),
         tables: draft.tables,
-        names: files.names.clone(),
+        file_names: files.file_names.clone(),
         skipped: files.skipped.clone(),
         facts_file: files.facts.file.clone(),
-        gaps,
+        unsimulated_inputs: gaps,
     }
 }
 
@@ -110,7 +110,7 @@ impl Imported {
             0 => String::new(),
             count => format!(", {} skipped", many(count, "file")),
         };
-        let gaps = match self.gaps.len() {
+        let gaps = match self.unsimulated_inputs.len() {
             0 => String::new(),
             count => format!(", {}", many(count, "gap")),
         };
@@ -129,9 +129,9 @@ impl Imported {
 
     /// Returns a line for each kind of object and each gap (unsimulated input), followed by [`Imported::line`].
     pub fn summary(&self) -> String {
-        let widest = self.kinds.iter().map(|(word, ..)| word.len()).max().unwrap_or_default().min(40);
+        let widest = self.object_counts_by_kind.iter().map(|(word, ..)| word.len()).max().unwrap_or_default().min(40);
         let mut text = String::new();
-        for (word, count, kind) in &self.kinds {
+        for (word, count, kind) in &self.object_counts_by_kind {
             text.push_str(&format!(
                 "{count:>6}  {:<widest$}  {}\n",
                 crate::config::escaped(word),
@@ -144,7 +144,7 @@ impl Imported {
             let noun = if count == 1 { "file" } else { "files" };
             text.push_str(&format!("{count:>6}  {noun:<widest$}  skipped: {reason}\n"));
         }
-        for gap in &self.gaps {
+        for gap in &self.unsimulated_inputs {
             text.push_str(&format!("   gap  {}\n", gap.id));
         }
         text + &self.line()
@@ -156,9 +156,9 @@ impl Imported {
         let mut values = Vec::new();
         let mut lost = Vec::new();
         for table in &self.tables {
-            for row in &table.rows {
+            for row in &table.lines {
                 let (origin, detail) = match &row.origin {
-                    Origin::Taken(spot) => ("taken", format_location(*spot, &self.names)),
+                    Origin::Taken(spot) => ("taken", format_location(*spot, &self.file_names)),
                     Origin::Guessed(reason) => ("guessed", reason.clone()),
                     Origin::Asked(option) => ("asked", (*option).to_owned()),
                 };
@@ -167,13 +167,13 @@ impl Imported {
                     json!({ "table": table.header, "key": row.key, "value": row.value, "origin": origin, key: detail }),
                 );
             }
-            for one in &table.lost {
-                let place = format_location(one.spot, &self.names);
+            for one in &table.unsupported_fields {
+                let place = format_location(one.location, &self.file_names);
                 lost.push(json!({ "table": table.header, "field": one.field, "reason": one.reason, "place": place }));
             }
         }
         let kinds = self
-            .kinds
+            .object_counts_by_kind
             .iter()
             .map(|(word, count, kind)| json!({ "kind": word, "count": count, "what": kind.describe_how_imported() }));
         let messages = self.messages.iter().map(|message| {
@@ -186,7 +186,7 @@ impl Imported {
             "counts": self.counts,
             "values": values,
             "lost": lost,
-            "gaps": self.gaps,
+            "gaps": self.unsimulated_inputs,
             "skipped_files": skipped.collect::<Vec<_>>(),
             "kinds": kinds.collect::<Vec<_>>(),
             "messages": messages.collect::<Vec<_>>(),

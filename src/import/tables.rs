@@ -60,7 +60,7 @@ pub(super) struct UnsupportedField {
     pub(super) field: String,
     /// Why the field is not simulated, or how the simulation differs as a result.
     pub(super) reason: String,
-    pub(super) spot: Location,
+    pub(super) location: Location,
 }
 
 /// A TOML table of the scenario.
@@ -70,10 +70,11 @@ pub(super) struct ScenarioTable {
     pub(super) header: String,
     /// The Kubernetes object that a workload's table stands for, as `KIND NAMESPACE/NAME`.
     pub(super) object: Option<String>,
-    pub(super) rows: Vec<TomlLine>,
-    pub(super) lost: Vec<UnsupportedField>,
-    /// Unsimulated input that, unlike the fields in `lost`, could hide a violation. Written at the end of the scenario.
-    pub(super) gaps: Vec<Gap>,
+    pub(super) lines: Vec<TomlLine>,
+    pub(super) unsupported_fields: Vec<UnsupportedField>,
+    /// Unsimulated input that could hide a violation, unlike the merely listed unsupported fields. Written at the end
+    /// of the scenario.
+    pub(super) unsimulated_inputs: Vec<Gap>,
     /// An explanation and a suggested TOML line, both written as comments.
     pub(super) hint: Option<(String, String)>,
 }
@@ -85,7 +86,7 @@ impl ScenarioTable {
 
     /// Appends a `key = value` line. `value` must format as valid TOML.
     pub(super) fn add_line(&mut self, key: &str, value: impl Display, origin: Origin) {
-        self.rows.push(TomlLine { key: key.to_owned(), value: value.to_string(), origin });
+        self.lines.push(TomlLine { key: key.to_owned(), value: value.to_string(), origin });
     }
 
     /// Appends a `key = value` line whose value was read from the input at `location`.
@@ -105,12 +106,12 @@ impl ScenarioTable {
 
     /// Lists a field of the input as not simulated.
     pub(super) fn add_unsupported_field(&mut self, field: &str, reason: impl Into<String>, location: Location) {
-        self.lost.push(UnsupportedField { field: field.to_owned(), reason: reason.into(), spot: location });
+        self.unsupported_fields.push(UnsupportedField { field: field.to_owned(), reason: reason.into(), location });
     }
 
     /// Whether the table sets this key.
     pub(super) fn has_key(&self, key: &str) -> bool {
-        self.rows.iter().any(|row| row.key == key)
+        self.lines.iter().any(|row| row.key == key)
     }
 }
 

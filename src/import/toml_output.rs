@@ -10,7 +10,7 @@ use crate::config::escaped;
 const MAX_LINE_WIDTH: usize = 110;
 
 /// The smallest request, in millicores or MiB, that a scenario accepts without a warning about the missing unit.
-const MIN_AMOUNT_WITHOUT_UNIT: u32 = 10;
+const MIN_UNITLESS_RESOURCE_REQUEST: u32 = 10;
 
 /// The header of a scenario file, which explains the origin comments.
 const SCENARIO_HEADER: &str = "\
@@ -32,11 +32,11 @@ pub(super) fn render_scenario(tables: &[ScenarioTable], file_names: &[String]) -
                 let _ = writeln!(text, "object = {}", toml_string(object));
             }
         }
-        table.rows.iter().for_each(|row| write_line_with_origin_comment(&mut text, row, file_names));
+        table.lines.iter().for_each(|row| write_line_with_origin_comment(&mut text, row, file_names));
         if let Some((reason, line)) = &table.hint {
             let _ = writeln!(text, "# {reason}\n# {line}");
         }
-        for lost in &table.lost {
+        for lost in &table.unsupported_fields {
             let _ = writeln!(text, "# {}", unsupported_field_comment(lost, file_names));
         }
     }
@@ -65,7 +65,7 @@ fn value_with_unit(row: &TomlLine) -> String {
         Some(_) | None => return row.value.clone(),
     };
     match row.value.parse::<u32>() {
-        Ok(amount @ 1..MIN_AMOUNT_WITHOUT_UNIT) => format!("\"{amount}{unit}\""),
+        Ok(amount @ 1..MIN_UNITLESS_RESOURCE_REQUEST) => format!("\"{amount}{unit}\""),
         Ok(_) | Err(_) => row.value.clone(),
     }
 }
@@ -75,7 +75,7 @@ pub(super) fn unsupported_field_comment(field: &UnsupportedField, file_names: &[
     format!(
         "not simulated: {} ({}): {}",
         escaped(&field.field),
-        format_location(field.spot, file_names),
+        format_location(field.location, file_names),
         escaped(&field.reason)
     )
 }

@@ -54,20 +54,20 @@ impl YamlNode {
 /// A reference to a parsed value, with the index of the file that contains it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct YamlRef<'a> {
-    pub(super) file: u32,
+    pub(super) file_index: u32,
     pub(super) node: &'a YamlNode,
 }
 
 impl<'a> YamlRef<'a> {
     /// Returns the file and line of the value.
     pub(super) fn location(self) -> Location {
-        Location { file: self.file, line: self.node.line }
+        Location { file: self.file_index, line: self.node.line }
     }
 
     /// Looks up one mapping key, which may contain dots. Returns `None` if it is missing or null.
     pub(super) fn field(self, key: &str) -> Option<YamlRef<'a>> {
         let node = self.node.child(key)?;
-        (!node.is_null()).then_some(YamlRef { file: self.file, node })
+        (!node.is_null()).then_some(YamlRef { file_index: self.file_index, node })
     }
 
     /// Looks up a dotted path such as `spec.template.spec`.
@@ -78,7 +78,7 @@ impl<'a> YamlRef<'a> {
     /// Iterates over the items of a list. Empty for any other value.
     pub(super) fn list_items(self) -> impl Iterator<Item = YamlRef<'a>> + Clone {
         let items: &[YamlNode] = if let YamlValue::List(items) = &self.node.value { items } else { &[] };
-        items.iter().map(move |node| YamlRef { file: self.file, node })
+        items.iter().map(move |node| YamlRef { file_index: self.file_index, node })
     }
 
     /// Iterates over the items of the list at a dotted path. Empty if there is no such list.
@@ -90,7 +90,7 @@ impl<'a> YamlRef<'a> {
     pub(super) fn map_entries(self) -> impl Iterator<Item = (&'a str, YamlRef<'a>)> + Clone {
         let entries: &[(Box<str>, YamlNode)] =
             if let YamlValue::Map(entries) = &self.node.value { entries } else { &[] };
-        entries.iter().map(move |(key, node)| (&**key, YamlRef { file: self.file, node }))
+        entries.iter().map(move |(key, node)| (&**key, YamlRef { file_index: self.file_index, node }))
     }
 
     /// Returns the text of a scalar that is not null, whether or not it is quoted.

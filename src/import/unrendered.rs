@@ -102,7 +102,7 @@ pub(super) fn gitops_resource_warning(document: &YamlNode, place: &str) -> Optio
 /// Braces elsewhere prove nothing: rendered manifests contain braces in alert rules and other embedded files.
 pub(super) fn template_explains_syntax_error(text: &str, line_start: usize) -> bool {
     let line = text[line_start..].lines().next().unwrap_or_default();
-    // The parser notices an action on a line of its own only at the next key.
+    // If a `{{ }}` template action is on a line of its own, the YAML parser fails only at the next key.
     let previous = text[..line_start].lines().rev().find(|line| !line.trim().is_empty()).unwrap_or_default();
     let is_indented_by_tab = line.trim_start_matches(' ').starts_with('\t');
     let is_near = line.contains("{{") || previous.trim_start().starts_with("{{");

@@ -1,6 +1,6 @@
 //! Determines the scenario's name, the start and target versions of the upgrade, and the upgrade strategy.
 
-use super::cluster::{Cluster, UpgradeTool, share_tool_or_provider};
+use super::cluster::{Cluster, UpgradeTool, strategies_share_tool_or_provider};
 use super::facts::FactsFile;
 use super::live::ServerVersion;
 use super::message::{Message, code};
@@ -13,7 +13,7 @@ use crate::strategy::catalog;
 /// The requested upgrade, with the inputs that do not come from Kubernetes objects.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct UpgradeRequest<'o> {
-    pub(super) to: Option<Version>,
+    pub(super) target_version: Option<Version>,
     pub(super) strategy: Option<&'o str>,
     /// The API server's version. Known only for a live cluster.
     pub(super) server_version: Option<ServerVersion>,
@@ -37,7 +37,7 @@ pub(super) fn parse_upgrade_options<'o>(
         };
         return Err(Message::error(code::OPTION, "--strategy", unknown.to_string()).with_help(help));
     }
-    Ok(UpgradeRequest { to: target.transpose()?, strategy, server_version: None, facts: None })
+    Ok(UpgradeRequest { target_version: target.transpose()?, strategy, server_version: None, facts: None })
 }
 
 pub(super) fn top_level_scenario_table(cluster: &Cluster) -> ScenarioTable {
@@ -54,12 +54,13 @@ pub(super) fn top_level_scenario_table(cluster: &Cluster) -> ScenarioTable {
 /// Returns the Kubernetes version that the upgrade starts from.
 pub(super) fn start_version(cluster: &Cluster, request: &UpgradeRequest<'_>) -> Sourced<Version> {
     // If the control plane is already at the target, the rest of the upgrade starts from the version of the nodes.
-    let is_start =
-        |server: &ServerVersion| cluster.version.is_none() || request.to.is_none_or(|to| server.version < to);
+    let is_start = |server: &ServerVersion| {
+        cluster.version.is_none() || request.target_version.is_none_or(|to| server.version < to)
+    };
     if let Some(server) = request.server_version.filter(is_start) {
-        return Sourced::from_input(server.version, server.spot);
+        return Sourced::from_input(server.version, server.location);
     }
-    match (&cluster.version, request.to) {
+    match (&cluster.version, request.target_version) {
         (Some(known), _) => known.clone(),
         (None, Some(to)) if to.minor > 0 => Sourced::assumed(
             Version::new(to.major, to.minor - 1, 0),
@@ -72,7 +73,7 @@ pub(super) fn start_version(cluster: &Cluster, request: &UpgradeRequest<'_>) -> 
 }
 
 fn target_version(from: Version, cluster: &Cluster, request: &UpgradeRequest<'_>) -> Sourced<Version> {
-    match (request.to, cluster.target.as_ref().filter(|planned| planned.value > from)) {
+    match (request.target_version, cluster.target_version.as_ref().filter(|planned| planned.value > from)) {
         (Some(to), _) => Sourced { value: to, origin: Origin::Asked("--to") },
         (None, Some(planned)) => planned.clone(),
         (None, None) => Sourced::assumed(next_minor(from), "next minor version; change with --to"),
@@ -94,7 +95,7 @@ pub(super) fn build_strategy_table(cluster: &mut Cluster, request: &UpgradeReque
     let mut table = ScenarioTable::new("[strategy]");
     let found = cluster.strategy.clone().unwrap_or_else(|| {
         let reason = "the input names no provider or upgrade tool; change with --strategy";
-        UpgradeTool { name: Sourced::assumed(FALLBACK_STRATEGY, reason), rows: Vec::new() }
+        UpgradeTool { name: Sourced::assumed(FALLBACK_STRATEGY, reason), setting_lines: Vec::new() }
     });
     let tools =
         DetectedAndChosenStrategy { detected: found.name.value, chosen: request.strategy.unwrap_or(found.name.value) };
@@ -104,9 +105,11 @@ pub(super) fn build_strategy_table(cluster: &mut Cluster, request: &UpgradeReque
         origin @ (Origin::Taken(_) | Origin::Asked(_)) => origin,
     };
     table.add_line("name", toml_string(tools.chosen), origin);
-    if share_tool_or_provider(tools.detected, tools.chosen) {
+    if strategies_share_tool_or_provider(tools.detected, tools.chosen) {
         let settings = catalog::find(tools.chosen).map_or(&[][..], |strategy| strategy.entry.settings);
-        table.rows.extend(found.rows.into_iter().filter(|row| settings.iter().any(|setting| setting.key == row.key)));
+        table.lines.extend(
+            found.setting_lines.into_iter().filter(|row| settings.iter().any(|setting| setting.key == row.key)),
+        );
     }
     pool_tools::assign_pool_upgrade_settings(&mut cluster.pools, tools, &mut table);
     let from = start_version(cluster, request).value;

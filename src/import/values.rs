@@ -29,9 +29,9 @@ enum ExpectedFieldType {
     /// A quantity of a resource other than CPU and memory.
     Quantity,
     /// A mapping from resource names to quantities.
-    Quantities,
+    QuantityMap,
     /// A mapping with user-defined keys, which are not checked.
-    Labels,
+    FreeFormMap,
     /// A mapping, or a list of mappings.
     Collection,
 }
@@ -59,10 +59,10 @@ impl ExpectedFieldType {
             "minAvailable" | "maxUnavailable" => ExpectedFieldType::CountOrPercent(100),
             "maxSurge" => ExpectedFieldType::CountOrPercent(u32::MAX),
             "requests" | "limits" | "overhead" | "default" | "defaultRequest" | "hard" | "allocatable" | "capacity" => {
-                ExpectedFieldType::Quantities
+                ExpectedFieldType::QuantityMap
             }
             "labels" | "annotations" | "matchLabels" | "nodeSelector" | "volumeAttributes" | "options" | "plugins" => {
-                ExpectedFieldType::Labels
+                ExpectedFieldType::FreeFormMap
             }
             "spec"
             | "template"
@@ -102,7 +102,7 @@ impl ExpectedFieldType {
         let Some(text) = yaml.text() else {
             let is_structured = matches!(
                 self,
-                ExpectedFieldType::Quantities | ExpectedFieldType::Labels | ExpectedFieldType::Collection
+                ExpectedFieldType::QuantityMap | ExpectedFieldType::FreeFormMap | ExpectedFieldType::Collection
             );
             return yaml.node.is_null() || is_structured && yaml.list_items().all(|item| item.text().is_none());
         };
@@ -118,7 +118,7 @@ impl ExpectedFieldType {
             ExpectedFieldType::Cpu => parse_millicores(text).is_some(),
             ExpectedFieldType::Memory => parse_mebibytes(text).is_some(),
             ExpectedFieldType::Quantity => Resource::Memory.read(text).is_some(),
-            ExpectedFieldType::Quantities | ExpectedFieldType::Labels | ExpectedFieldType::Collection => false,
+            ExpectedFieldType::QuantityMap | ExpectedFieldType::FreeFormMap | ExpectedFieldType::Collection => false,
         }
     }
 
@@ -130,7 +130,7 @@ impl ExpectedFieldType {
             ExpectedFieldType::Duration => "a duration such as 90s or 10m",
             ExpectedFieldType::Cpu => "a CPU quantity such as 500m or 2",
             ExpectedFieldType::Memory | ExpectedFieldType::Quantity => "a quantity such as 256Mi or 1G",
-            ExpectedFieldType::Quantities | ExpectedFieldType::Labels | ExpectedFieldType::Collection => {
+            ExpectedFieldType::QuantityMap | ExpectedFieldType::FreeFormMap | ExpectedFieldType::Collection => {
                 "a mapping or a list of mappings"
             }
         }
@@ -145,7 +145,7 @@ pub(super) fn is_type_checked_field(key: &str) -> bool {
 /// A value that does not have the type of its field.
 struct InvalidValue<'a> {
     key: &'a str,
-    at: YamlRef<'a>,
+    value: YamlRef<'a>,
     expected: ExpectedFieldType,
 }
 
@@ -155,7 +155,7 @@ pub(super) fn check_field_value_types(objects: &mut Vec<Object<'_>>, files: &Fil
     let (mut messages, mut unrendered_files) = (Vec::new(), BTreeSet::new());
     objects.retain(|object| {
         let mut keep = true;
-        for InvalidValue { key, at, expected } in find_invalid_values(object) {
+        for InvalidValue { key, value: at, expected } in find_invalid_values(object) {
             let (place, text) = (files.format_location(at), at.text().unwrap_or_default());
             let warning = if text.contains("{{") {
                 keep = false;
@@ -171,7 +171,7 @@ pub(super) fn check_field_value_types(objects: &mut Vec<Object<'_>>, files: &Fil
                 messages.push(Message::error(code::DAMAGED, place, text).with_help(help));
                 continue;
             };
-            if unrendered_files.insert(at.file) {
+            if unrendered_files.insert(at.file_index) {
                 messages.push(warning);
             }
         }
@@ -183,12 +183,11 @@ pub(super) fn check_field_value_types(objects: &mut Vec<Object<'_>>, files: &Fil
 fn find_invalid_values<'a>(object: &Object<'a>) -> Vec<InvalidValue<'a>> {
     let mut found = Vec::new();
     let is_built_in = is_workload_kind(object.kind)
-        || matches!(
-            object.kind,
-            Kind::Budget | Kind::Service | Kind::Autoscaler | Kind::LimitRange | Kind::Quota | Kind::Node
-        );
-    let is_node_group =
-        matches!(object.kind, Kind::Machines | Kind::ControlPlane | Kind::KopsCluster | Kind::KopsGroup);
+        || matches!(object.kind, Kind::Pdb | Kind::Service | Kind::Hpa | Kind::LimitRange | Kind::Quota | Kind::Node);
+    let is_node_group = matches!(
+        object.kind,
+        Kind::CapiMachineGroup | Kind::CapiControlPlane | Kind::KopsCluster | Kind::KopsInstanceGroup
+    );
     let is_keda = object.kind == Kind::ScaledObject;
     let field_type: fn(&str) -> Option<ExpectedFieldType> = if is_built_in {
         ExpectedFieldType::for_field_name
@@ -202,7 +201,8 @@ fn find_invalid_values<'a>(object: &Object<'a>) -> Vec<InvalidValue<'a>> {
     } else {
         return found;
     };
-    let root = if is_built_in || is_node_group || is_keda { Some(object.at) } else { object.at.get("spec.resources") };
+    let root =
+        if is_built_in || is_node_group || is_keda { Some(object.yaml) } else { object.yaml.get("spec.resources") };
     for (key, at) in root.into_iter().flat_map(YamlRef::map_entries) {
         // Only Nodes have quantities in `status` that the import reads.
         if key != "metadata" && (key != "status" || object.kind == Kind::Node) {
@@ -223,17 +223,17 @@ fn collect_invalid_values<'a>(
     let is_plain_selector = key == "selector" && yaml.field("matchLabels").or(yaml.field("matchExpressions")).is_none();
     match field_type(key) {
         Some(expected) if !expected.accepts_value(yaml) => {
-            invalid_values.push(InvalidValue { key, at: yaml, expected })
+            invalid_values.push(InvalidValue { key, value: yaml, expected })
         }
-        Some(ExpectedFieldType::Quantities) if is_map => {
+        Some(ExpectedFieldType::QuantityMap) if is_map => {
             let all = yaml.map_entries().map(|(key, yaml)| InvalidValue {
                 key,
-                at: yaml,
+                value: yaml,
                 expected: ExpectedFieldType::for_resource_name(key),
             });
-            invalid_values.extend(all.filter(|value| !value.expected.accepts_value(value.at)));
+            invalid_values.extend(all.filter(|value| !value.expected.accepts_value(value.value)));
         }
-        Some(ExpectedFieldType::Labels) => {}
+        Some(ExpectedFieldType::FreeFormMap) => {}
         Some(_) if is_plain_selector => {}
         Some(_) | None => {
             let children = yaml.map_entries().chain(yaml.list_items().flat_map(YamlRef::map_entries));

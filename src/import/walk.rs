@@ -21,41 +21,41 @@ pub(super) enum WalkEntry {
     /// A regular file whose name says YAML, JSON, a YAML or JSON template, or Terraform, with its size.
     File(PathBuf, u64),
     /// The directory of a Helm chart, whose files are templates.
-    Chart(PathBuf),
+    HelmChart(PathBuf),
     /// A symbolic link to a directory. It is not followed, because it may form a cycle.
-    Link(PathBuf),
+    DirectorySymlink(PathBuf),
     /// A path whose metadata cannot be read, usually a dangling symbolic link.
-    Unreachable {
+    UnreadablePath {
         path: PathBuf,
         error: io::Error,
         /// Whether the path has the name of a YAML or JSON file.
         is_manifest: bool,
     },
     /// A directory that cannot be read.
-    Closed(PathBuf, io::Error),
+    UnreadableDirectory(PathBuf, io::Error),
 }
 
 /// The limit that a directory tree exceeds.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum WalkLimitError {
     /// The tree has more than [`MAX_ENTRIES`] entries.
-    Wide,
+    TooManyEntries,
     /// This directory is nested more than [`MAX_LEVELS`] deep.
-    Deep(PathBuf),
+    TooDeep(PathBuf),
 }
 
 /// Lists a directory recursively. Skips hidden and excluded paths, and does not follow links to directories.
 pub(super) fn walk_directory(folder: &Path, exclude: &[Pattern]) -> Result<Vec<WalkEntry>, WalkLimitError> {
-    let mut walk = DirectoryWalker { found: Vec::new(), left: MAX_ENTRIES, exclude };
+    let mut walk = DirectoryWalker { entries: Vec::new(), remaining_entries: MAX_ENTRIES, exclude };
     walk.visit_directory(folder, MAX_LEVELS)?;
-    Ok(walk.found)
+    Ok(walk.entries)
 }
 
 struct DirectoryWalker<'p> {
     exclude: &'p [Pattern],
-    found: Vec<WalkEntry>,
+    entries: Vec<WalkEntry>,
     /// How many more directory entries may be listed.
-    left: usize,
+    remaining_entries: usize,
 }
 
 impl DirectoryWalker<'_> {
@@ -67,11 +67,12 @@ impl DirectoryWalker<'_> {
     }
 
     fn visit_directory(&mut self, folder: &Path, remaining_depth: usize) -> Result<(), WalkLimitError> {
-        let remaining_depth = remaining_depth.checked_sub(1).ok_or_else(|| WalkLimitError::Deep(folder.to_owned()))?;
+        let remaining_depth =
+            remaining_depth.checked_sub(1).ok_or_else(|| WalkLimitError::TooDeep(folder.to_owned()))?;
         let entries = match fs::read_dir(folder) {
             Ok(entries) => entries,
             Err(error) => {
-                self.found.push(WalkEntry::Closed(folder.to_owned(), error));
+                self.entries.push(WalkEntry::UnreadableDirectory(folder.to_owned(), error));
                 return Ok(());
             }
         };
@@ -80,18 +81,19 @@ impl DirectoryWalker<'_> {
             match entry.map(|entry| entry.path()) {
                 Ok(path) if self.is_excluded(&path) => {}
                 Ok(path) => {
-                    self.left = self.left.checked_sub(1).ok_or(WalkLimitError::Wide)?;
+                    self.remaining_entries =
+                        self.remaining_entries.checked_sub(1).ok_or(WalkLimitError::TooManyEntries)?;
                     inside.push(path);
                 }
                 Err(error) => {
-                    self.found.push(WalkEntry::Closed(folder.to_owned(), error));
+                    self.entries.push(WalkEntry::UnreadableDirectory(folder.to_owned(), error));
                     return Ok(());
                 }
             }
         }
         inside.sort();
         if inside.iter().any(|path| path.ends_with("Chart.yaml")) {
-            self.found.push(WalkEntry::Chart(folder.to_owned()));
+            self.entries.push(WalkEntry::HelmChart(folder.to_owned()));
             return Ok(());
         }
         for path in inside.into_iter().filter(|path| !is_hidden(path)) {
@@ -99,16 +101,20 @@ impl DirectoryWalker<'_> {
             let metadata = match fs::metadata(&path) {
                 Ok(metadata) => metadata,
                 Err(error) => {
-                    self.found.push(WalkEntry::Unreachable { is_manifest: has_manifest_file_name(&path), path, error });
+                    self.entries.push(WalkEntry::UnreadablePath {
+                        is_manifest: has_manifest_file_name(&path),
+                        path,
+                        error,
+                    });
                     continue;
                 }
             };
             if metadata.is_dir() && path.is_symlink() {
-                self.found.push(WalkEntry::Link(path));
+                self.entries.push(WalkEntry::DirectorySymlink(path));
             } else if metadata.is_dir() {
                 self.visit_directory(&path, remaining_depth)?;
             } else if metadata.is_file() && has_importable_file_name(&path) {
-                self.found.push(WalkEntry::File(path, metadata.len()));
+                self.entries.push(WalkEntry::File(path, metadata.len()));
             }
         }
         Ok(())
@@ -148,7 +154,7 @@ mod tests {
         fs::create_dir_all(nested(MAX_LEVELS + 1)).expect("there is room");
         assert_eq!(
             walk_directory(home.path(), &[]).expect_err("it is far"),
-            WalkLimitError::Deep(nested(MAX_LEVELS + 1))
+            WalkLimitError::TooDeep(nested(MAX_LEVELS + 1))
         );
     }
 
@@ -158,9 +164,11 @@ mod tests {
         for name in ["a", "b", "c"] {
             fs::write(home.path().join(name), "").expect("there is room");
         }
-        let with =
-            |left| DirectoryWalker { found: Vec::new(), left, exclude: &[] }.visit_directory(home.path(), MAX_LEVELS);
-        assert_eq!((with(3), with(2)), (Ok(()), Err(WalkLimitError::Wide)));
+        let with = |left| {
+            DirectoryWalker { entries: Vec::new(), remaining_entries: left, exclude: &[] }
+                .visit_directory(home.path(), MAX_LEVELS)
+        };
+        assert_eq!((with(3), with(2)), (Ok(()), Err(WalkLimitError::TooManyEntries)));
     }
 
     #[test]
@@ -171,7 +179,7 @@ mod tests {
         std::os::unix::fs::symlink("/dev/zero", home.path().join("endless.yaml")).expect("links work");
         assert!(matches!(
             &walk_directory(home.path(), &[]).expect("it ends")[..],
-            [WalkEntry::Link(path)] if path.ends_with("back")
+            [WalkEntry::DirectorySymlink(path)] if path.ends_with("back")
         ));
     }
 }

@@ -41,18 +41,18 @@ pub(super) fn summarize_workloads(apps: &[App<'_>], services: &[Service<'_>]) ->
 fn summarize_workload(app: &App<'_>, ports: &[&str]) -> Option<Workload> {
     let container = *serving_containers(app, ports).first()?;
     let is_mutable =
-        matches!(app.shape, WorkloadKind::Deployment | WorkloadKind::StatefulSet | WorkloadKind::DaemonSet);
-    let has_template = app.object.at.get("spec.template.spec").is_some();
+        matches!(app.workload_kind, WorkloadKind::Deployment | WorkloadKind::StatefulSet | WorkloadKind::DaemonSet);
+    let has_template = app.object.yaml.get("spec.template.spec").is_some();
     (is_mutable && has_template).then(|| Workload {
         app: app.name.clone(),
-        api: app.object.api.to_owned(),
-        kind: app.object.word.to_owned(),
+        api: app.object.api_version.to_owned(),
+        kind: app.object.kind_name.to_owned(),
         namespace: app.object.namespace.to_owned(),
         name: app.object.name.to_owned(),
         container: container.text_at("name").unwrap_or_default().to_owned(),
         hook: container.get("lifecycle.preStop").is_some_and(|hook| !hooks::hook_only_sleeps(hook)),
         port: container.items_at("ports").find_map(|port| port.text_at("containerPort")).map(str::to_owned),
         labels: app.labels.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect(),
-        budget: app.budget.map(|budget| (budget.api.to_owned(), budget.name.to_owned())),
+        budget: app.pdb.map(|budget| (budget.api_version.to_owned(), budget.name.to_owned())),
     })
 }

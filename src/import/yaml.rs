@@ -14,11 +14,11 @@ pub const MAX_DEPTH: usize = 100;
 pub const MAX_COPIED: usize = 1_000_000;
 /// Bytes of memory that aliases may copy for each byte of text (estimate). A ratio also bounds the total over many
 /// small files.
-const COPIED_BYTES_PER_BYTE: usize = 200;
+const ALIAS_COPY_BYTES_PER_INPUT_BYTE: usize = 200;
 /// Bytes that aliases may copy however short the text is (estimate).
-const MIN_COPIED_BYTES: usize = 256 << 10;
+const MIN_ALIAS_COPY_BUDGET_BYTES: usize = 256 << 10;
 /// Bytes that aliases may copy however long the text is (estimate).
-const MAX_COPIED_BYTES: usize = 128 << 20;
+const MAX_ALIAS_COPY_BYTES: usize = 128 << 20;
 /// Bytes that may be parsed again to skip comments that have no space before them: a few seconds of work (estimate).
 const MAX_REPARSED_BYTES: usize = 128 << 20;
 
@@ -31,7 +31,7 @@ pub const MAX_DOCUMENTS: usize = 500_000;
 
 /// Keys whose large values do not affect an upgrade and are dropped: field ownership, binary and secret data, CRD
 /// schemas, and a Node's images and attached volumes.
-const SKIPPED_KEYS: [&str; 6] =
+const SKIPPED_MANIFEST_KEYS: [&str; 6] =
     ["managedFields", "binaryData", "stringData", "openAPIV3Schema", "images", "volumesAttached"];
 
 /// The longest scalar that is kept, in bytes. It fits a preStop script, but not an embedded dashboard.
@@ -41,25 +41,25 @@ const MAX_SCALAR_BYTES: usize = 4096;
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum ParseError {
     /// The text is not valid YAML.
-    Syntax { message: String, at: usize },
+    Syntax { message: String, offset: usize },
     /// A mapping or list is used as a key, which is how the parser sees an unrendered `{{ }}` template action.
-    Template { at: usize },
+    UnrenderedTemplate { offset: usize },
     /// YAML aliases exceed the [`AliasCopyBudget`].
-    Copies { at: usize },
+    TooManyAliasCopies { offset: usize },
     /// A list or mapping has more than [`MAX_WIDTH`] entries.
-    Width { at: usize },
+    TooManyEntries { offset: usize },
     /// The text has more than [`MAX_DOCUMENTS`] documents.
-    Documents { at: usize },
+    TooManyDocuments { offset: usize },
 }
 
 impl ParseError {
     /// The byte offset of the error in the parsed text.
     pub(super) const fn offset(&self) -> usize {
-        let (ParseError::Syntax { at, .. }
-        | ParseError::Template { at }
-        | ParseError::Copies { at }
-        | ParseError::Width { at }
-        | ParseError::Documents { at }) = self;
+        let (ParseError::Syntax { offset: at, .. }
+        | ParseError::UnrenderedTemplate { offset: at }
+        | ParseError::TooManyAliasCopies { offset: at }
+        | ParseError::TooManyEntries { offset: at }
+        | ParseError::TooManyDocuments { offset: at }) = self;
         *at
     }
 }
@@ -67,7 +67,8 @@ impl ParseError {
 /// A key that occurs twice in one mapping. The last value is used, as kubectl does.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct DuplicateKey {
-    /// `None` if the key may be a secret: in `{password:hunter2}`, the missing space makes the value part of the key.
+    /// The duplicate key, or `None` if it may be a secret: in `{password:hunter2}`, the missing space makes the value
+    /// part of the key.
     pub(super) key: Option<String>,
     /// The line of the second occurrence.
     pub(super) line: u32,
@@ -91,9 +92,9 @@ pub(super) fn parse_documents(
         let at = error.marker().byte_offset().unwrap_or_default();
         let is_comment = text.get(at..).is_some_and(|rest| rest.starts_with('#'));
         if !(matches!(error.kind(), ErrorKind::CommentNotSeparated) && is_comment && retries > 0) {
-            return Err(ParseError::Syntax { message: error.info(), at });
+            return Err(ParseError::Syntax { message: error.info(), offset: at });
         }
-        // Overwriting the comment keeps all offsets valid.
+        // Overwrite the YAML comment with spaces rather than removing it, so that all byte offsets stay valid.
         let length = text[at..].find(['\n', '\r']).unwrap_or(text.len() - at);
         text.to_mut().replace_range(at..at + length, &" ".repeat(length));
         duplicate_keys.truncate(known);
@@ -109,7 +110,10 @@ fn parse_without_retry(
     duplicate_keys: &mut Vec<DuplicateKey>,
 ) -> Result<Result<Vec<YamlNode>, ScanError>, ParseError> {
     let mut builder = TreeBuilder::new(first_line, duplicate_keys);
-    builder.budget.bytes = text.len().saturating_mul(COPIED_BYTES_PER_BYTE).clamp(MIN_COPIED_BYTES, MAX_COPIED_BYTES);
+    builder.alias_budget.remaining_bytes = text
+        .len()
+        .saturating_mul(ALIAS_COPY_BYTES_PER_INPUT_BYTE)
+        .clamp(MIN_ALIAS_COPY_BUDGET_BYTES, MAX_ALIAS_COPY_BYTES);
     for event in Parser::new_from_str_with_options(text, parser_options()) {
         let (event, span) = match event {
             Ok(event) => event,
@@ -119,14 +123,14 @@ fn parse_without_retry(
         // The parser tolerates a tab before the first key of a block mapping and counts only the spaces before the tab,
         // which can move the key to another level. Kubernetes rejects it.
         if matches!(event, Event::MappingStart { style: StructureStyle::Block, .. }) && follows_tab_indent(text, at) {
-            return Err(ParseError::Syntax { message: "a tab is used for indentation".to_owned(), at });
+            return Err(ParseError::Syntax { message: "a tab is used for indentation".to_owned(), offset: at });
         }
         builder.handle_event(&event, u32::try_from(span.start.line()).unwrap_or(u32::MAX), at)?;
-        if builder.done.len() > MAX_DOCUMENTS {
-            return Err(ParseError::Documents { at });
+        if builder.documents.len() > MAX_DOCUMENTS {
+            return Err(ParseError::TooManyDocuments { offset: at });
         }
     }
-    Ok(Ok(builder.done))
+    Ok(Ok(builder.documents))
 }
 
 fn follows_tab_indent(text: &str, byte_offset: usize) -> bool {
@@ -143,18 +147,18 @@ fn parser_options() -> Options {
 pub(super) struct TreeBuilder<'t> {
     first_line: u32,
     duplicate_keys: &'t mut Vec<DuplicateKey>,
-    open: Vec<OpenCollection>,
-    done: Vec<YamlNode>,
+    open_collections: Vec<OpenYamlCollection>,
+    documents: Vec<YamlNode>,
     anchors: BTreeMap<usize, YamlNode>,
-    budget: AliasCopyBudget,
+    alias_budget: AliasCopyBudget,
     /// The nesting depth inside a collection that is being skipped, or 0 outside one.
-    skipping: usize,
+    skipped_depth: usize,
 }
 
 /// A list or mapping whose end has not been parsed yet.
-struct OpenCollection {
+struct OpenYamlCollection {
     line: u32,
-    anchor: usize,
+    anchor_id: usize,
     /// The key state of a mapping. `None` for a list.
     key: Option<MappingKeyState>,
     items: Vec<YamlNode>,
@@ -163,8 +167,8 @@ struct OpenCollection {
 
 /// Whether an open mapping expects a key next, or the value for a given key.
 enum MappingKeyState {
-    Next,
-    Given(Box<str>),
+    ExpectingKey,
+    ExpectingValue(Box<str>),
 }
 
 impl<'t> TreeBuilder<'t> {
@@ -173,11 +177,11 @@ impl<'t> TreeBuilder<'t> {
         TreeBuilder {
             first_line,
             duplicate_keys,
-            open,
-            done,
+            open_collections: open,
+            documents: done,
             anchors,
-            budget: AliasCopyBudget { values: MAX_COPIED, bytes: 0 },
-            skipping: 0,
+            alias_budget: AliasCopyBudget { remaining_values: MAX_COPIED, remaining_bytes: 0 },
+            skipped_depth: 0,
         }
     }
 
@@ -192,11 +196,14 @@ impl<'t> TreeBuilder<'t> {
             Event::SequenceStart { anchor_id, .. } => self.begin_collection(false, line, *anchor_id, offset),
             Event::MappingStart { anchor_id, .. } => self.begin_collection(true, line, *anchor_id, offset),
             Event::SequenceEnd { .. } | Event::MappingEnd { .. } => self.end_collection(offset),
-            Event::Alias { anchor_id, .. } if self.skipping == 0 => {
+            Event::Alias { anchor_id, .. } if self.skipped_depth == 0 => {
                 // An anchor inside a skipped collection was not recorded, so its alias becomes an empty mapping.
                 let value = match self.anchors.get(anchor_id) {
                     Some(node) => {
-                        self.budget.copy_node_within_budget(node).ok_or(ParseError::Copies { at: offset })?.value
+                        self.alias_budget
+                            .copy_node_within_budget(node)
+                            .ok_or(ParseError::TooManyAliasCopies { offset })?
+                            .value
                     }
                     None => YamlValue::Map(Vec::new()),
                 };
@@ -211,19 +218,18 @@ impl<'t> TreeBuilder<'t> {
         }
     }
 
-    /// Returns the completed documents.
     pub(super) fn into_documents(self) -> Vec<YamlNode> {
-        self.done
+        self.documents
     }
 
     /// Returns the number of open lists and mappings.
     pub(super) fn depth(&self) -> usize {
-        self.open.len() + self.skipping
+        self.open_collections.len() + self.skipped_depth
     }
 
     /// Whether the parser is inside a collection that is being dropped.
     pub(super) fn is_in_dropped_collection(&self) -> bool {
-        self.skipping > 0
+        self.skipped_depth > 0
     }
 
     /// Adds a scalar, as a mapping key or as a value.
@@ -235,14 +241,16 @@ impl<'t> TreeBuilder<'t> {
         anchor_id: usize,
         offset: usize,
     ) -> Result<(), ParseError> {
-        if self.skipping > 0 {
+        if self.skipped_depth > 0 {
             return Ok(());
         }
-        if self.open.last().is_some_and(|open| open.items.len().max(open.entries.len()) >= MAX_WIDTH) {
-            return Err(ParseError::Width { at: offset });
+        if self.open_collections.last().is_some_and(|open| open.items.len().max(open.entries.len()) >= MAX_WIDTH) {
+            return Err(ParseError::TooManyEntries { offset });
         }
-        if let Some(OpenCollection { key: Some(key @ MappingKeyState::Next), .. }) = self.open.last_mut() {
-            *key = MappingKeyState::Given(text.into());
+        if let Some(OpenYamlCollection { key: Some(key @ MappingKeyState::ExpectingKey), .. }) =
+            self.open_collections.last_mut()
+        {
+            *key = MappingKeyState::ExpectingValue(text.into());
             if anchor_id > 0 {
                 self.store_anchor(
                     anchor_id,
@@ -270,52 +278,52 @@ impl<'t> TreeBuilder<'t> {
         anchor_id: usize,
         offset: usize,
     ) -> Result<(), ParseError> {
-        if self.skipping > 0 {
-            self.skipping += 1;
+        if self.skipped_depth > 0 {
+            self.skipped_depth += 1;
             return Ok(());
         }
-        match self.open.last().and_then(|open| open.key.as_ref()) {
+        match self.open_collections.last().and_then(|open| open.key.as_ref()) {
             // Manifests never use a collection as a key, but `{{ .Values.x }}` parses as one.
-            Some(MappingKeyState::Next) => return Err(ParseError::Template { at: offset }),
-            Some(MappingKeyState::Given(name)) if SKIPPED_KEYS.contains(&&**name) => {
-                self.skipping = 1;
+            Some(MappingKeyState::ExpectingKey) => return Err(ParseError::UnrenderedTemplate { offset }),
+            Some(MappingKeyState::ExpectingValue(name)) if SKIPPED_MANIFEST_KEYS.contains(&&**name) => {
+                self.skipped_depth = 1;
                 return Ok(());
             }
-            Some(MappingKeyState::Given(_)) | None => {}
+            Some(MappingKeyState::ExpectingValue(_)) | None => {}
         }
-        let key = is_map.then_some(MappingKeyState::Next);
-        self.open.push(OpenCollection { line, anchor: anchor_id, key, items: Vec::new(), entries: Vec::new() });
+        let key = is_map.then_some(MappingKeyState::ExpectingKey);
+        self.open_collections.push(OpenYamlCollection { line, anchor_id, key, items: Vec::new(), entries: Vec::new() });
         Ok(())
     }
 
     /// Closes the innermost open list or mapping.
     pub(super) fn end_collection(&mut self, offset: usize) -> Result<(), ParseError> {
-        if self.skipping > 0 {
-            self.skipping -= 1;
-            if self.skipping == 0 {
-                let line = self.open.last().map_or(0, |open| open.line);
+        if self.skipped_depth > 0 {
+            self.skipped_depth -= 1;
+            if self.skipped_depth == 0 {
+                let line = self.open_collections.last().map_or(0, |open| open.line);
                 self.append_value(YamlNode { line, value: YamlValue::Map(Vec::new()) });
             }
             return Ok(());
         }
-        let Some(open) = self.open.pop() else { return Ok(()) };
+        let Some(open) = self.open_collections.pop() else { return Ok(()) };
         let value = match open.key {
             None => YamlValue::List(open.items),
             Some(_) => YamlValue::Map(self.expand_merge_keys_and_dedup(open.entries)),
         };
         let node = YamlNode { line: open.line, value };
-        self.store_anchor(open.anchor, &node, offset)?;
+        self.store_anchor(open.anchor_id, &node, offset)?;
         self.append_value(node);
         Ok(())
     }
 
     /// Appends a value to the innermost open collection, or to the completed documents if none is open.
     fn append_value(&mut self, node: YamlNode) {
-        match self.open.last_mut() {
-            None => self.done.push(node),
-            Some(OpenCollection { key: None, items, .. }) => items.push(node),
-            Some(OpenCollection { key: Some(key), entries, .. }) => {
-                if let MappingKeyState::Given(name) = std::mem::replace(key, MappingKeyState::Next) {
+        match self.open_collections.last_mut() {
+            None => self.documents.push(node),
+            Some(OpenYamlCollection { key: None, items, .. }) => items.push(node),
+            Some(OpenYamlCollection { key: Some(key), entries, .. }) => {
+                if let MappingKeyState::ExpectingValue(name) = std::mem::replace(key, MappingKeyState::ExpectingKey) {
                     entries.push((name, node));
                 }
             }
@@ -325,7 +333,8 @@ impl<'t> TreeBuilder<'t> {
     /// Stores a copy of the value for later aliases, if it has an anchor.
     fn store_anchor(&mut self, anchor_id: usize, node: &YamlNode, offset: usize) -> Result<(), ParseError> {
         if anchor_id > 0 {
-            let copied = self.budget.copy_node_within_budget(node).ok_or(ParseError::Copies { at: offset })?;
+            let copied =
+                self.alias_budget.copy_node_within_budget(node).ok_or(ParseError::TooManyAliasCopies { offset })?;
             self.anchors.insert(anchor_id, copied);
         }
         Ok(())
@@ -382,15 +391,15 @@ fn is_implicit_scalar(style: ScalarStyle) -> bool {
 
 /// How many values and bytes YAML anchors and aliases may still copy.
 struct AliasCopyBudget {
-    values: usize,
-    bytes: usize,
+    remaining_values: usize,
+    remaining_bytes: usize,
 }
 
 impl AliasCopyBudget {
     /// Copies a tree, or returns `None` if it exceeds the remaining budget.
     fn copy_node_within_budget(&mut self, node: &YamlNode) -> Option<YamlNode> {
-        self.values = self.values.checked_sub(1)?;
-        self.bytes = self.bytes.checked_sub(size_of::<YamlNode>())?;
+        self.remaining_values = self.remaining_values.checked_sub(1)?;
+        self.remaining_bytes = self.remaining_bytes.checked_sub(size_of::<YamlNode>())?;
         let value = match &node.value {
             YamlValue::Scalar { text, quoted } => {
                 YamlValue::Scalar { text: self.copy_text_within_budget(text)?, quoted: *quoted }
@@ -409,7 +418,7 @@ impl AliasCopyBudget {
     }
 
     fn copy_text_within_budget(&mut self, text: &str) -> Option<Box<str>> {
-        self.bytes = self.bytes.checked_sub(text.len())?;
+        self.remaining_bytes = self.remaining_bytes.checked_sub(text.len())?;
         Some(text.into())
     }
 }
@@ -450,22 +459,25 @@ mod tests {
             let below = format!("*a{}", level - 1);
             bomb.push_str(&format!("a{level}: &a{level} [{}]\n", vec![below; 10].join(", ")));
         }
-        assert!(matches!(parse_text(&bomb), Err(ParseError::Copies { .. })));
+        assert!(matches!(parse_text(&bomb), Err(ParseError::TooManyAliasCopies { .. })));
         let within = bomb.replace('\n', "\n  ");
-        assert!(matches!(parse_text(&format!("spec:\n  {within}")), Err(ParseError::Copies { .. })));
+        assert!(matches!(parse_text(&format!("spec:\n  {within}")), Err(ParseError::TooManyAliasCopies { .. })));
     }
 
     #[test]
     fn oversized_lists_mappings_and_document_streams_are_rejected() {
-        assert!(matches!(parse_text(&format!("a: [{}]", "1, ".repeat(MAX_WIDTH + 1))), Err(ParseError::Width { .. })));
+        assert!(matches!(
+            parse_text(&format!("a: [{}]", "1, ".repeat(MAX_WIDTH + 1))),
+            Err(ParseError::TooManyEntries { .. })
+        ));
         let keys: String = (0..=MAX_WIDTH).map(|key| format!("k{key}: 1\n")).collect();
-        assert!(matches!(parse_text(&keys), Err(ParseError::Width { .. })));
-        assert!(matches!(parse_text(&"--- a\n".repeat(MAX_DOCUMENTS + 1)), Err(ParseError::Documents { .. })));
+        assert!(matches!(parse_text(&keys), Err(ParseError::TooManyEntries { .. })));
+        assert!(matches!(parse_text(&"--- a\n".repeat(MAX_DOCUMENTS + 1)), Err(ParseError::TooManyDocuments { .. })));
     }
 
     #[test]
     fn templates_are_distinguished_from_syntax_errors_and_depth_is_limited() {
-        assert!(matches!(parse_text("replicas: {{ .Values.replicas }}\n"), Err(ParseError::Template { .. })));
+        assert!(matches!(parse_text("replicas: {{ .Values.replicas }}\n"), Err(ParseError::UnrenderedTemplate { .. })));
         assert!(matches!(parse_text("a:\n\t- b\n"), Err(ParseError::Syntax { .. })));
         assert!(matches!(parse_text(&"[".repeat(100_000)), Err(ParseError::Syntax { .. })));
     }

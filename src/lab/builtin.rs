@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use super::definition::{FileSet, LabDefinition};
 use super::format::parse_folder;
-use crate::base::CollectMap;
+use crate::base::CollectBTreeMap;
 
 /// The name of a lab's folder, and the path and contents of each file in it.
 struct EmbeddedFolder {
@@ -30,7 +30,7 @@ macro_rules! embed {
     };
 }
 
-/// A lab's position here gives its number, which students' scripts rely on.
+/// The embedded lab folders. A lab's position in this list is its number, which students' scripts rely on.
 static FOLDERS: &[EmbeddedFolder] = &[
     embed!("why-ha", ["plan.toml"], ["plan.toml"]),
     embed!("etcd-backup", ["plan.toml", "runbook.sh"], ["runbook.sh"]),

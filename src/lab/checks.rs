@@ -8,14 +8,14 @@ use crate::sim::Finished;
 use crate::world::ids::NodeId;
 use crate::world::messages::fact::{Fact, StepPhase, Unit};
 
-/// The event of a granted eviction, on the pod's node.
-pub(super) const EVICTION: &str = "eviction";
-/// The event of an etcd snapshot, whichever tool takes it.
-pub(super) const ETCD_SNAPSHOT: &str = "etcd-snapshot";
-/// The event of a control-plane node that begins to be upgraded, replaced or shut down.
-pub(super) const CONTROL_PLANE_UPGRADE: &str = "control-plane-upgrade";
-/// The same for a worker node.
-const WORKER_UPGRADE: &str = "worker-upgrade";
+/// The lab event name for a granted eviction. The event is attributed to the pod's node.
+pub(super) const EVICTION_EVENT: &str = "eviction";
+/// The lab event name for an etcd snapshot, whichever tool takes it.
+pub(super) const ETCD_SNAPSHOT_EVENT: &str = "etcd-snapshot";
+/// The lab event name for a control-plane node that begins to be upgraded, replaced or shut down.
+pub(super) const CONTROL_PLANE_UPGRADE_EVENT: &str = "control-plane-upgrade";
+/// The lab event name for a worker node that begins to be upgraded, replaced or shut down.
+const WORKER_UPGRADE_EVENT: &str = "worker-upgrade";
 
 /// An event or a successful runbook command.
 struct EventOrCommand<'a> {
@@ -34,7 +34,9 @@ pub(super) fn first_failed_event_check(lab: &LabDefinition, run: &Finished) -> O
         all.iter().filter(is_wanted).map(|it| it.at_s).collect()
     };
     let is_met = |condition: &CheckCondition| {
-        let CheckCondition::Occurs { event, times, nodes, before } = condition else { return true };
+        let CheckCondition::EventOccurs { event, min_count: times, nodes, before_event: before } = condition else {
+            return true;
+        };
         let holds_on = |node: Option<&String>| {
             let own = times_of(event, node);
             let precedes = |other: &String| own.first().zip(times_of(other, node).first()).is_some_and(|(a, b)| a <= b);
@@ -51,7 +53,7 @@ pub(super) fn first_failed_event_check(lab: &LabDefinition, run: &Finished) -> O
 /// Returns the formatted syntax errors of a checked file.
 pub(super) fn first_failed_field_check(lab: &LabDefinition, work: &Submission) -> Result<Option<String>, String> {
     for check in &lab.checks {
-        let CheckCondition::Field { file, key, one_of } = &check.condition else { continue };
+        let CheckCondition::FieldHasValue { file, key, one_of } = &check.condition else { continue };
         let values: Vec<String> = work.parse_file_fields(file)?.values_at(key).map(unquoted_toml_value).collect();
         if values.is_empty() || values.iter().any(|value| !one_of.contains(value)) {
             return Ok(Some(check.message.clone()));
@@ -72,15 +74,16 @@ fn events_and_commands(run: &Finished) -> Vec<EventOrCommand<'_>> {
 }
 
 fn checkable_events(trace: &Trace) -> impl Iterator<Item = EventOrCommand<'_>> {
-    let upgrade =
-        |node: NodeId| if trace.names.master_of[node].is_some() { CONTROL_PLANE_UPGRADE } else { WORKER_UPGRADE };
+    let upgrade = |node: NodeId| {
+        if trace.names.master_of[node].is_some() { CONTROL_PLANE_UPGRADE_EVENT } else { WORKER_UPGRADE_EVENT }
+    };
     trace.records.iter().filter_map(move |record| {
         let (name, node) = if let Fact::Evicted { pod } = record.fact {
-            (EVICTION, trace.hosts[pod])
+            (EVICTION_EVENT, trace.hosts[pod])
         } else if let Fact::StepBegan { unit: Unit::Node(node), phase: StepPhase::Transition, .. } = record.fact {
             (upgrade(node), Some(node))
         } else if record.fact == Fact::SnapshotTaken {
-            (ETCD_SNAPSHOT, None)
+            (ETCD_SNAPSHOT_EVENT, None)
         } else {
             return None;
         };

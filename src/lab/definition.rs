@@ -14,7 +14,7 @@ pub(crate) const ANSWERS_FILE: &str = "answers.toml";
 /// The instructions that `lab start` writes.
 pub(crate) const README_FILE: &str = "README.md";
 /// The file that says which lab a student's directory holds.
-pub(crate) const ID_FILE: &str = "lab.id";
+pub(crate) const LAB_ID_FILE: &str = "lab.id";
 
 /// The contents of text files, by file name.
 pub(crate) type FileSet = BTreeMap<String, String>;
@@ -36,26 +36,26 @@ pub(crate) struct LabDefinition {
     /// Whether this is the form that the lab had in releases up to 0.2, where every solution was in the scenario.
     pub(crate) is_first_edition: bool,
     pub(crate) title: String,
-    /// The matching part of the book. May be empty.
+    /// The matching part of the book The Kubernetes Workshop. May be empty.
     pub(crate) chapter: String,
     /// The estimated time to finish the lab, or 0 if unknown.
-    pub(crate) minutes: u32,
+    pub(crate) estimated_minutes: u32,
     /// The instructions, in Markdown.
-    pub(crate) task: String,
+    pub(crate) instructions: String,
     /// Matching commands for a real cluster, with their output. May be empty.
-    pub(crate) real: String,
+    pub(crate) real_cluster_commands: String,
     /// Why the solution works, shown after the lab passes.
     pub(crate) explanation: String,
     /// The name of the following built-in lab or, for a teacher's lab, of the sibling folder that holds it.
-    pub(crate) next: Option<String>,
+    pub(crate) next_lab: Option<String>,
     /// The target Kubernetes version for manifests, if it is not the next minor version.
-    pub(crate) to: Option<String>,
+    pub(crate) target_version: Option<String>,
     /// The invariant that the starting files violate.
-    pub(crate) violates: Option<String>,
+    pub(crate) violated_invariant: Option<String>,
     /// The files that a student receives.
-    pub(crate) start: FileSet,
+    pub(crate) starting_files: FileSet,
     /// The starting files that the reference solution changes, with their new contents.
-    pub(crate) solution: FileSet,
+    pub(crate) solution_files: FileSet,
     /// What a student may change in each starting file. Other files are locked.
     pub(crate) editable: BTreeMap<String, EditablePart>,
     pub(crate) limits: Vec<SettingLimit>,
@@ -78,20 +78,20 @@ pub(crate) struct SettingLimit {
     /// The dotted path in the resolved scenario.
     pub(crate) key: String,
     pub(crate) max: CountOrDuration,
-    /// What the student knows the key as, such as `the preStop sleep`.
+    /// The name of the limited setting in messages to the student, such as `the preStop sleep`.
     pub(crate) label: String,
-    /// The cost of a higher value, as a sentence. May be empty.
+    /// Why a value above the limit is too costly, as a sentence. May be empty.
     pub(crate) reason: String,
 }
 
-/// The value of a limited key.
+/// A count or a duration: the value of a scenario key on which a lab sets an upper limit.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum CountOrDuration {
     Count(u64),
     Duration(Span),
 }
 
-/// A condition on a solution whose upgrade holds.
+/// An extra condition that a student's solution must meet once its simulated upgrade passes.
 #[derive(Clone, Debug)]
 pub(crate) struct SolutionCheck {
     pub(crate) condition: CheckCondition,
@@ -102,18 +102,18 @@ pub(crate) struct SolutionCheck {
 /// What a [`SolutionCheck`] requires.
 #[derive(Clone, Debug)]
 pub(crate) enum CheckCondition {
-    /// An event, or a successful runbook command of this name, occurs in the run.
-    Occurs {
+    /// The check passes if an event, or a successful runbook command, with this name occurs in the run.
+    EventOccurs {
         event: String,
         /// The minimum number of occurrences.
-        times: u32,
+        min_count: u32,
         /// The nodes on each of which the condition must hold. Empty for the cluster as a whole.
         nodes: Vec<String>,
         /// Another event that must occur too, but not before the first occurrence of `event`.
-        before: Option<String>,
+        before_event: Option<String>,
     },
-    /// A field of one of the student's files exists and has one of these values.
-    Field { file: String, key: String, one_of: Vec<String> },
+    /// The check passes if a field in one of the student's files exists and has one of these values.
+    FieldHasValue { file: String, key: String, one_of: Vec<String> },
 }
 
 /// Advice for a student who is stuck.
@@ -128,9 +128,9 @@ pub(crate) struct Hint {
 #[derive(Clone, Debug)]
 pub(crate) struct StartingFileEdit {
     pub(crate) file: String,
-    /// Text that occurs once in the file. `None` appends to the file.
-    pub(crate) replace: Option<String>,
-    pub(crate) with: String,
+    /// The text to replace, which must occur exactly once in the file. `None` appends to the file.
+    pub(crate) old_text: Option<String>,
+    pub(crate) new_text: String,
 }
 
 /// A question that a student answers in [`ANSWERS_FILE`].

@@ -3,15 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::definition::is_manifest;
-use crate::base::ColdSort;
+use crate::base::DynSort;
 use crate::config::{Diagnostics, Key, Place, Sources, Table, Value, ValueKind, parse, render_wrapped};
 use crate::import::Files;
 
 /// A scenario's description. It does not affect the simulation, and its wording differs between releases, so it is
 /// never compared.
-const ABOUT_KEY: &str = "about";
-/// In a dotted path, stands for any one name.
-const WILDCARD: &str = "*";
+const SCENARIO_DESCRIPTION_KEY: &str = "about";
+/// The path segment that matches any single key in a dotted path.
+const KEY_PATH_WILDCARD: &str = "*";
 
 /// The names that lead to a value. An element of a list of named tables is addressed by its `name`.
 type KeyPath = Vec<String>;
@@ -22,7 +22,7 @@ pub(super) struct FileFields {
     /// The scalars, unnamed lists and empty tables. A path has several values if two objects or elements share a name.
     values: BTreeMap<KeyPath, Vec<Value>>,
     /// The order of the names in each list of named tables.
-    orders: BTreeMap<KeyPath, Vec<String>>,
+    table_name_order: BTreeMap<KeyPath, Vec<String>>,
 }
 
 /// Whether a file of this name can be parsed into [`FileFields`].
@@ -59,7 +59,8 @@ impl FileFields {
             {
                 self.add_table(inner, path);
             } else if let Some(elements) = as_named_table_list(value) {
-                self.orders.insert(path.clone(), elements.iter().map(|(name, _)| (*name).to_owned()).collect());
+                self.table_name_order
+                    .insert(path.clone(), elements.iter().map(|(name, _)| (*name).to_owned()).collect());
                 for (name, inner) in elements {
                     path.push(name.to_owned());
                     self.add_table(inner, path);
@@ -74,21 +75,25 @@ impl FileFields {
 
     /// Returns the values at exactly this dotted path.
     pub(super) fn values_at<'a>(&'a self, key: &'a str) -> impl Iterator<Item = &'a Value> {
-        let is_at_key = move |path: &KeyPath| path_relation_to_key(path, key) == PathRelation::Same;
+        let is_at_key = move |path: &KeyPath| path_relation_to_key(path, key) == KeyPathRelation::Same;
         self.values.iter().filter(move |(path, _)| is_at_key(path)).flat_map(|(_, values)| values)
     }
 
     /// Returns the sorted dotted paths at which `edited` differs from `self`, except those at or under `editable`.
     pub(super) fn changed_locked_keys(&self, edited: &FileFields, editable: &[String]) -> Vec<String> {
-        let is_related =
-            |path: &KeyPath, wanted: PathRelation| editable.iter().any(|key| path_relation_to_key(path, key) == wanted);
-        let is_locked = |path: &KeyPath| {
-            *path != [ABOUT_KEY] && !is_related(path, PathRelation::Same) && !is_related(path, PathRelation::Inside)
+        let is_related = |path: &KeyPath, wanted: KeyPathRelation| {
+            editable.iter().any(|key| path_relation_to_key(path, key) == wanted)
         };
-        // A table that only ever held editable keys may be left empty.
+        let is_locked = |path: &KeyPath| {
+            *path != [SCENARIO_DESCRIPTION_KEY]
+                && !is_related(path, KeyPathRelation::Same)
+                && !is_related(path, KeyPathRelation::Descendant)
+        };
+        // Ignore an empty table above an editable key, because removing that key may leave the table empty.
         let fingerprints = |fields: &FileFields, path: &KeyPath| -> Vec<[u8; 16]> {
-            let counts =
-                |value: &&Value| !matches!(value.kind, ValueKind::Table(_)) || !is_related(path, PathRelation::Above);
+            let counts = |value: &&Value| {
+                !matches!(value.kind, ValueKind::Table(_)) || !is_related(path, KeyPathRelation::Ancestor)
+            };
             fields.values.get(path).into_iter().flatten().filter(counts).map(fingerprint).collect()
         };
         let revalued = self
@@ -96,8 +101,8 @@ impl FileFields {
             .keys()
             .chain(edited.values.keys())
             .filter(|it| fingerprints(self, it) != fingerprints(edited, it));
-        let reordered = self.orders.iter().filter(|(path, names)| {
-            edited.orders.get(*path).is_some_and(|other| other != *names && sorted(other) == sorted(names))
+        let reordered = self.table_name_order.iter().filter(|(path, names)| {
+            edited.table_name_order.get(*path).is_some_and(|other| other != *names && sorted(other) == sorted(names))
         });
         let changed = revalued.chain(reordered.map(|(path, _)| path)).filter(|path| is_locked(path));
         changed.map(|path| path.join(".")).collect::<BTreeSet<String>>().into_iter().collect()
@@ -106,30 +111,30 @@ impl FileFields {
 
 /// Where a value lies relative to a dotted path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum PathRelation {
-    Above,
+enum KeyPathRelation {
+    Ancestor,
     Same,
-    Inside,
-    Elsewhere,
+    Descendant,
+    Unrelated,
 }
 
-fn path_relation_to_key(path: &KeyPath, key: &str) -> PathRelation {
-    // Names such as `app.kubernetes.io/name` contain dots themselves.
+fn path_relation_to_key(path: &KeyPath, key: &str) -> KeyPathRelation {
+    // Split each path element at its dots too, because keys such as `app.kubernetes.io/name` contain dots.
     let (mut names, mut wanted) = (path.iter().flat_map(|name| name.split('.')), key.split('.'));
     loop {
         match (names.next(), wanted.next()) {
-            (Some(name), Some(want)) if want == name || want == WILDCARD => {}
-            (Some(_), Some(_)) => return PathRelation::Elsewhere,
-            (None, Some(_)) => return PathRelation::Above,
-            (None, None) => return PathRelation::Same,
-            (Some(_), None) => return PathRelation::Inside,
+            (Some(name), Some(want)) if want == name || want == KEY_PATH_WILDCARD => {}
+            (Some(_), Some(_)) => return KeyPathRelation::Unrelated,
+            (None, Some(_)) => return KeyPathRelation::Ancestor,
+            (None, None) => return KeyPathRelation::Same,
+            (Some(_), None) => return KeyPathRelation::Descendant,
         }
     }
 }
 
 fn sorted(names: &[String]) -> Vec<&String> {
     let mut sorted: Vec<&String> = names.iter().collect();
-    sorted.cold_sort_by(|a, b| a.cmp(b));
+    sorted.dyn_sort_by(|a, b| a.cmp(b));
     sorted
 }
 

@@ -3,12 +3,12 @@
 use std::sync::atomic::AtomicBool;
 
 use super::answers::{blank_answers_file, is_answered_correctly, reference_answers_file};
-use super::checks::{CONTROL_PLANE_UPGRADE, ETCD_SNAPSHOT, EVICTION};
+use super::checks::{CONTROL_PLANE_UPGRADE_EVENT, ETCD_SNAPSHOT_EVENT, EVICTION_EVENT};
 use super::definition::{
     self, CheckCondition, EditablePart, FileSet, Hint, LabDefinition, SCENARIO_FILE, SolutionCheck,
 };
 use super::fields::parse_toml;
-use super::grade::{Grade, Grader, MissedGoal};
+use super::grade::{Grade, Grader, MissedLabGoal};
 use super::submission::Submission;
 use super::{Lab, Question, builtin, exercises};
 use crate::config::{Place, Table};
@@ -40,12 +40,13 @@ impl Lab {
         reference_answers_file(&self.to_definition().questions)
     }
 
-    /// Converts the lab, and gives it this number.
+    /// Converts a first-edition lab to the current format, with `number` as its position among the built-in labs.
     pub(crate) fn to_numbered_definition(&self, number: usize) -> LabDefinition {
         LabDefinition { number: Some(number), ..self.to_definition() }
     }
 
-    /// Converts the lab. It gets the limits, synonyms and successor of the built-in lab with the same name.
+    /// Converts a first-edition lab to the current format. Its limits, answer synonyms and next lab come from the
+    /// built-in lab with the same name.
     fn to_definition(&self) -> LabDefinition {
         let current = builtin::find_lab_by_name(self.slug).cloned().unwrap_or_default();
         let scenario = |text: &str| FileSet::from([(SCENARIO_FILE.to_owned(), text.to_owned())]);
@@ -64,30 +65,30 @@ impl Lab {
             is_first_edition: true,
             title: self.title.to_owned(),
             chapter: self.chapter.to_owned(),
-            minutes: self.minutes,
-            task: self.text.to_owned(),
-            real: self.real.to_owned(),
+            estimated_minutes: self.minutes,
+            instructions: self.text.to_owned(),
+            real_cluster_commands: self.real.to_owned(),
             explanation: self.why.to_owned(),
-            to: None,
-            violates: self.law.map(str::to_owned),
-            start: scenario(self.start),
-            solution: scenario(self.solution),
+            target_version: None,
+            violated_invariant: self.law.map(str::to_owned),
+            starting_files: scenario(self.start),
+            solution_files: scenario(self.solution),
             editable: (!self.open.is_empty()).then(|| (SCENARIO_FILE.to_owned(), open)).into_iter().collect(),
             checks: self.solution_checks(),
             hints: self.hints.iter().map(|text| Hint { text: (*text).to_owned(), edits: Vec::new() }).collect(),
             questions: self.questions.iter().map(with_synonyms).collect(),
             limits: current.limits,
-            next: current.next,
+            next_lab: current.next_lab,
         }
     }
 
     fn solution_checks(&self) -> Vec<SolutionCheck> {
         let check = |event: &str, times, before: Option<&str>, message: &str| SolutionCheck {
-            condition: CheckCondition::Occurs {
+            condition: CheckCondition::EventOccurs {
                 event: event.to_owned(),
-                times,
+                min_count: times,
                 nodes: Vec::new(),
-                before: before.map(str::to_owned),
+                before_event: before.map(str::to_owned),
             },
             message: message.to_owned(),
         };
@@ -95,12 +96,12 @@ impl Lab {
         if self.drains {
             let pods = builtin_scenario(self.start).spec.apps.iter().map(|app| app.replicas).sum();
             let message = "not every pod was evicted; choose a strategy that drains nodes with the Eviction API";
-            checks.push(check(EVICTION, pods, None, message));
+            checks.push(check(EVICTION_EVENT, pods, None, message));
         }
         if self.slug == exercises::etcd_backup::LAB.slug {
             let message = "no etcd snapshot was taken before the first control-plane node was upgraded, so that step \
                            could not have been undone";
-            checks.push(check(ETCD_SNAPSHOT, 1, Some(CONTROL_PLANE_UPGRADE), message));
+            checks.push(check(ETCD_SNAPSHOT_EVENT, 1, Some(CONTROL_PLANE_UPGRADE_EVENT), message));
         }
         checks
     }
@@ -117,13 +118,15 @@ impl From<&Checked> for Grade {
     fn from(checked: &Checked) -> Grade {
         match checked {
             Checked::Passed => Grade::Passed,
-            Checked::Changed(keys) => Grade::Changed(keys.clone()),
+            Checked::Changed(keys) => Grade::LockedItemsChanged(keys.clone()),
             Checked::Unanswered(questions) => {
                 Grade::Unanswered(questions.iter().map(|one| one.to_current_format()).collect())
             }
-            Checked::Fails(why, found) => {
-                Grade::Fails(MissedGoal { why: why.clone(), counterexample: found.clone(), ..MissedGoal::default() })
-            }
+            Checked::Fails(why, found) => Grade::GoalMissed(MissedLabGoal {
+                reason: why.clone(),
+                counterexample: found.clone(),
+                ..MissedLabGoal::default()
+            }),
         }
     }
 }
@@ -148,7 +151,7 @@ pub fn check(lab: &Lab, (text, plan): (&str, &Scenario), answers: &str, stop: &A
         return Ok(if wrong.is_empty() { Checked::Passed } else { Checked::Unanswered(wrong) });
     }
     let shortfall = Grader::with_counterexamples(stop).why_goal_is_missed(&definition, plan)?;
-    Ok(shortfall.map_or(Checked::Passed, |it| Checked::Fails(it.why, it.counterexample)))
+    Ok(shortfall.map_or(Checked::Passed, |it| Checked::Fails(it.reason, it.counterexample)))
 }
 
 /// Checks the lab's reference solution as if a student had submitted it.

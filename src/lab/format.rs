@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::definition::{
-    ANSWERS_FILE, CheckCondition, CountOrDuration, EditablePart, FileSet, Hint, ID_FILE, LabDefinition, Question,
+    ANSWERS_FILE, CheckCondition, CountOrDuration, EditablePart, FileSet, Hint, LAB_ID_FILE, LabDefinition, Question,
     README_FILE, RUNBOOK_FILE, SCENARIO_FILE, SettingLimit, SolutionCheck, StartingFileEdit, is_manifest,
 };
 use super::fields;
-use crate::base::CollectMap;
+use crate::base::CollectBTreeMap;
 use crate::config::{
     Diagnostics, Item, Place, Problem, Reader, Sources, ValueKind, code, nearest, parse, render_wrapped,
 };
@@ -22,10 +22,10 @@ pub(crate) const START_FOLDER: &str = "start";
 /// The subfolder with the files that the reference solution changes.
 pub(crate) const SOLUTION_FOLDER: &str = "solution";
 
-/// The version of the format.
+/// The version of the lab file format.
 const SCHEMA_VERSION: u32 = 1;
 /// The longest estimated time for one lab: a day.
-const MAX_MINUTES: u32 = 24 * 60;
+const MAX_LAB_MINUTES: u32 = 24 * 60;
 
 /// Parses a lab from its files, whose names are relative paths such as `start/plan.toml`. `folder` is the name of the
 /// lab's folder in messages.
@@ -38,9 +38,9 @@ pub(crate) fn parse_folder(folder: &str, files: &FileSet) -> Result<LabDefinitio
     let id = sources.add(format!("{folder}/{SETTINGS_FILE}"), file(SETTINGS_FILE));
     let root = parse(&sources, id, &problems);
     let mut lab = LabDefinition {
-        task: file(TASK_FILE).to_owned(),
-        start: files_in_subfolder(files, START_FOLDER),
-        solution: files_in_subfolder(files, SOLUTION_FOLDER),
+        instructions: file(TASK_FILE).to_owned(),
+        starting_files: files_in_subfolder(files, START_FOLDER),
+        solution_files: files_in_subfolder(files, SOLUTION_FOLDER),
         ..LabDefinition::default()
     };
     read_settings(Reader::new(&root, &problems), &mut lab);
@@ -63,21 +63,23 @@ fn files_in_subfolder(files: &FileSet, folder: &str) -> FileSet {
 /// Describes each file that is missing from the folder or does not belong in it.
 fn layout_errors(lab: &LabDefinition) -> Vec<String> {
     let mut errors = Vec::new();
-    if lab.task.trim().is_empty() {
+    if lab.instructions.trim().is_empty() {
         errors.push(format!("`{TASK_FILE}` is missing or empty; write the instructions in it"));
     }
-    match (lab.start.contains_key(SCENARIO_FILE), lab.start.keys().any(|name| is_manifest(name))) {
+    match (lab.starting_files.contains_key(SCENARIO_FILE), lab.starting_files.keys().any(|name| is_manifest(name))) {
         (true, true) => errors.push(format!("`{START_FOLDER}` has both `{SCENARIO_FILE}` and manifests; keep one")),
         (false, false) => errors.push(format!("`{START_FOLDER}` needs either `{SCENARIO_FILE}` or `.yaml` manifests")),
-        (true, false) if lab.to.is_some() => {
+        (true, false) if lab.target_version.is_some() => {
             errors.push(format!("`to` applies only to manifests; set the version in `{SCENARIO_FILE}`"));
         }
         (true, false) | (false, true) => {}
     }
-    for name in [README_FILE, ANSWERS_FILE, ID_FILE].into_iter().filter(|name| lab.start.contains_key(*name)) {
+    for name in
+        [README_FILE, ANSWERS_FILE, LAB_ID_FILE].into_iter().filter(|name| lab.starting_files.contains_key(*name))
+    {
         errors.push(format!("`{START_FOLDER}/{name}` is a file that `rollproof lab start` writes; remove it"));
     }
-    for name in lab.solution.keys().filter(|name| !lab.start.contains_key(*name)) {
+    for name in lab.solution_files.keys().filter(|name| !lab.starting_files.contains_key(*name)) {
         errors.push(format!("`{SOLUTION_FOLDER}/{name}` replaces no file in `{START_FOLDER}`; rename or remove it"));
     }
     errors
@@ -96,17 +98,18 @@ fn read_settings(mut root: Reader<'_>, lab: &mut LabDefinition) {
     lab.name = root.required("name").name().unwrap_or_default().to_owned();
     lab.title = trimmed_string(&root.required("title"));
     lab.chapter = trimmed_string(&root.optional("chapter"));
-    lab.minutes = root.optional("minutes").u32(1..=MAX_MINUTES).unwrap_or(0);
+    lab.estimated_minutes = root.optional("minutes").u32(1..=MAX_LAB_MINUTES).unwrap_or(0);
     lab.explanation = trimmed_string(&root.optional("explanation"));
-    lab.real = root.optional("real").string().unwrap_or_default().to_owned();
-    lab.next = root.optional("next").string().map(str::to_owned);
-    lab.to = root.optional("to").version().map(|version| version.to_string());
+    lab.real_cluster_commands = root.optional("real").string().unwrap_or_default().to_owned();
+    lab.next_lab = root.optional("next").string().map(str::to_owned);
+    lab.target_version = root.optional("to").version().map(|version| version.to_string());
     let invariants: Vec<(&str, &str)> = laws::CATALOG.iter().map(|law| (law.name(), law.name())).collect();
-    lab.violates = root.optional("violates").choice(&invariants).map(str::to_owned);
-    lab.editable = read_editable_parts(&root.optional("editable"), &lab.start);
+    lab.violated_invariant = root.optional("violates").choice(&invariants).map(str::to_owned);
+    lab.editable = read_editable_parts(&root.optional("editable"), &lab.starting_files);
     lab.limits = root.optional("limit").tables().into_iter().map(read_limit).collect();
-    lab.checks = root.optional("check").tables().into_iter().map(|table| read_check(table, &lab.start)).collect();
-    lab.hints = root.optional("hint").tables().into_iter().map(|table| read_hint(table, &lab.start)).collect();
+    lab.checks =
+        root.optional("check").tables().into_iter().map(|table| read_check(table, &lab.starting_files)).collect();
+    lab.hints = root.optional("hint").tables().into_iter().map(|table| read_hint(table, &lab.starting_files)).collect();
     let mut keys = BTreeSet::new();
     lab.questions = root.optional("question").tables().into_iter().map(|it| read_question(it, &mut keys)).collect();
     root.finish();
@@ -170,13 +173,13 @@ fn read_check(mut table: Reader<'_>, start: &FileSet) -> SolutionCheck {
                 file.error(code::VALUE, "only TOML and YAML files have keys; check a runbook with `event`");
             }
             let (key, one_of) = (trimmed_string(&table.required("key")), string_list(&table.required("one_of")));
-            CheckCondition::Field { file: trimmed_string(&file), key, one_of }
+            CheckCondition::FieldHasValue { file: trimmed_string(&file), key, one_of }
         }
-        event => CheckCondition::Occurs {
+        event => CheckCondition::EventOccurs {
             event: event.map(|(_, item)| trimmed_string(&item)).unwrap_or_default(),
-            times: table.optional("times").u32(1..=u32::MAX).unwrap_or(1),
+            min_count: table.optional("times").u32(1..=u32::MAX).unwrap_or(1),
             nodes: string_list(&table.optional("nodes")),
-            before: table.optional("before").string().map(str::to_owned),
+            before_event: table.optional("before").string().map(str::to_owned),
         },
     };
     table.finish();
@@ -202,7 +205,7 @@ fn read_edit(mut table: Reader<'_>, start: &FileSet) -> StartingFileEdit {
     }
     let with = unix_newlines(table.required("with").string().unwrap_or_default());
     table.finish();
-    StartingFileEdit { file: name.unwrap_or_default().to_owned(), replace: old, with }
+    StartingFileEdit { file: name.unwrap_or_default().to_owned(), old_text: old, new_text: with }
 }
 
 /// Replaces CRLF line endings, so that texts compare equal whichever editor saved them.
@@ -210,7 +213,7 @@ pub(crate) fn unix_newlines(text: &str) -> String {
     text.replace("\r\n", "\n")
 }
 
-/// `keys` holds the keys of the earlier questions.
+/// Reads one question of a lab, and reports an error if its key is among `keys`, those of the earlier questions.
 fn read_question(mut table: Reader<'_>, keys: &mut BTreeSet<String>) -> Question {
     let item = table.required("key");
     let key = trimmed_string(&item);

@@ -18,12 +18,12 @@ use crate::sim::outcome::Verdict;
 use crate::sim::{self, Watch};
 
 /// Maximum number of seeds for a lab check. An exercise needs less confidence than a CI gate.
-const MAX_SEEDS: u64 = 200;
+const MAX_GRADING_SEEDS: u64 = 200;
 /// The failure rate that a lab check rules out. A preStop hook that is slightly too short loses requests on about one
 /// seed in a hundred.
 const FAILURE_RATE_BOUND: f64 = 0.015;
-/// The confidence with which a lab check rules out that failure rate.
-const CONFIDENCE: f64 = 0.9;
+/// The confidence level at which grading a lab must show the failure rate to be below `FAILURE_RATE_BOUND`.
+const GRADING_CONFIDENCE_LEVEL: f64 = 0.9;
 /// The seed of the traced run on which requirements and checks are evaluated.
 pub(super) const TRACED_SEED: u64 = 1;
 
@@ -32,26 +32,26 @@ pub(super) const TRACED_SEED: u64 = 1;
 pub(crate) enum Grade {
     Passed,
     /// The student changed these locked keys or files.
-    Changed(Vec<String>),
+    LockedItemsChanged(Vec<String>),
     /// These questions are unanswered or answered incorrectly.
     Unanswered(Vec<Question>),
-    Fails(MissedGoal),
+    GoalMissed(MissedLabGoal),
 }
 
 /// Why a submission that is valid does not meet the lab's goal.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct MissedGoal {
-    pub(crate) why: String,
+pub(crate) struct MissedLabGoal {
+    pub(crate) reason: String,
     pub(crate) counterexample: Option<Box<Counterexample>>,
     /// The runbook line that is to blame, as `FILE:LINE: COMMAND`.
-    pub(crate) command: Option<String>,
+    pub(crate) runbook_command: Option<String>,
     /// The import's warnings about the manifests, formatted for a terminal.
     pub(crate) warnings: Vec<String>,
 }
 
-impl From<String> for MissedGoal {
-    fn from(why: String) -> MissedGoal {
-        MissedGoal { why, ..MissedGoal::default() }
+impl From<String> for MissedLabGoal {
+    fn from(why: String) -> MissedLabGoal {
+        MissedLabGoal { reason: why, ..MissedLabGoal::default() }
     }
 }
 
@@ -71,29 +71,28 @@ pub(crate) enum GradingError {
 
 /// Grades submissions, and simulates each distinct scenario of a lab only once.
 pub(crate) struct Grader<'a> {
-    stop: &'a AtomicBool,
+    cancel_flag: &'a AtomicBool,
     /// Whether to find the cause of a failed proof. It does not affect which submissions pass.
-    explains: bool,
+    explains_failures: bool,
     /// The result of each simulated scenario, by the lab's name, folder and edition, and the scenario's hash.
-    simulated: BTreeMap<(String, Option<PathBuf>, bool, String), Option<MissedGoal>>,
+    cached_results: BTreeMap<(String, Option<PathBuf>, bool, String), Option<MissedLabGoal>>,
 }
 
 impl<'a> Grader<'a> {
     /// A grader that explains each failure with a counterexample. Setting `stop` interrupts it.
     pub(crate) const fn with_counterexamples(stop: &'a AtomicBool) -> Grader<'a> {
-        Grader { stop, explains: true, simulated: BTreeMap::new() }
+        Grader { cancel_flag: stop, explains_failures: true, cached_results: BTreeMap::new() }
     }
 
     /// A faster grader for callers that only need to know whether a submission passes.
     pub(crate) const fn without_explanations(stop: &'a AtomicBool) -> Grader<'a> {
-        Grader { stop, explains: false, simulated: BTreeMap::new() }
+        Grader { cancel_flag: stop, explains_failures: false, cached_results: BTreeMap::new() }
     }
 
-    /// Grades a submission.
     pub(crate) fn grade(&mut self, lab: &LabDefinition, work: &Submission) -> Result<Grade, GradingError> {
         let changed = work.forbidden_changes(lab).map_err(GradingError::Invalid)?;
         if !changed.is_empty() {
-            return Ok(Grade::Changed(changed));
+            return Ok(Grade::LockedItemsChanged(changed));
         }
         let wrong = wrong_answers(lab, work).map_err(GradingError::Invalid)?;
         if !wrong.is_empty() {
@@ -104,10 +103,10 @@ impl<'a> Grader<'a> {
         }
         let ScenarioWithWarnings { scenario, warnings } = work.load_scenario(lab).map_err(GradingError::Invalid)?;
         if let Some(shortfall) = self.why_goal_is_missed(lab, &scenario).map_err(GradingError::Simulation)? {
-            return Ok(Grade::Fails(MissedGoal { warnings, ..shortfall }));
+            return Ok(Grade::GoalMissed(MissedLabGoal { warnings, ..shortfall }));
         }
         let unmet = checks::first_failed_field_check(lab, work).map_err(GradingError::Invalid)?;
-        Ok(unmet.map_or(Grade::Passed, |why| Grade::Fails(why.into())))
+        Ok(unmet.map_or(Grade::Passed, |why| Grade::GoalMissed(why.into())))
     }
 
     /// Says why a scenario whose locked keys are unchanged misses the lab's goal, if it does.
@@ -115,39 +114,46 @@ impl<'a> Grader<'a> {
         &mut self,
         lab: &LabDefinition,
         scenario: &Scenario,
-    ) -> Result<Option<MissedGoal>, Failed> {
+    ) -> Result<Option<MissedLabGoal>, Failed> {
         let key = (lab.name.clone(), lab.folder.clone(), lab.is_first_edition, scenario.hash.clone());
-        if let Some(known) = self.simulated.get(&key) {
+        if let Some(known) = self.cached_results.get(&key) {
             return Ok(known.clone());
         }
         let shortfall = match self.simulate_and_check_goal(lab, scenario) {
-            // The general remedy for this error names keys that the lab may have locked.
+            // The default advice for a cluster that never becomes healthy may name locked keys, so name the editable
+            // ones.
             Err(Failed::Broken { why, never_healthy: true, .. }) => {
                 Some(format!("{why}. Choose another value for {}.", lab.editable_keys_and_files().join(" or ")).into())
             }
             other => other?,
         };
-        self.simulated.insert(key, shortfall.clone());
+        self.cached_results.insert(key, shortfall.clone());
         Ok(shortfall)
     }
 
-    fn simulate_and_check_goal(&self, lab: &LabDefinition, scenario: &Scenario) -> Result<Option<MissedGoal>, Failed> {
+    fn simulate_and_check_goal(
+        &self,
+        lab: &LabDefinition,
+        scenario: &Scenario,
+    ) -> Result<Option<MissedLabGoal>, Failed> {
         if let Some(message) = limits::describe_first_exceeded_limit(&lab.limits, scenario) {
             return Ok(Some(message.into()));
         }
-        let proof = match self.explains {
-            true => proof(scenario, self.stop)?,
-            false => with_proof_options(self.stop, |ask, work| search::prove_without_causes(scenario, ask, work))?,
+        let proof = match self.explains_failures {
+            true => proof(scenario, self.cancel_flag)?,
+            false => with_proof_options(self.cancel_flag, |ask, work| {
+                search::prove_without_counterexample(scenario, ask, work)
+            })?,
         };
         if proof.verdict != Verdict::Holds {
             return Ok(Some(missed_goal_from_proof(proof)));
         }
-        let watch = Watch { trace: true, progress: None, stop: Some(self.stop) };
+        let watch = Watch { trace: true, progress: None, stop: Some(self.cancel_flag) };
         let run = catch_run_failure(TRACED_SEED, Vec::new, || sim::run(scenario, TRACED_SEED, watch))?;
         let start = Submission::from_starting_files(lab).load_scenario(lab).ok().map(|loaded| loaded.scenario);
         let unmet = requirements::first_unmet_requirement(lab, start.as_ref().unwrap_or(scenario), scenario, &run)
             .or_else(|| checks::first_failed_event_check(lab, &run));
-        Ok(unmet.map(MissedGoal::from))
+        Ok(unmet.map(MissedLabGoal::from))
     }
 }
 
@@ -157,13 +163,14 @@ fn wrong_answers(lab: &LabDefinition, work: &Submission) -> Result<Vec<Question>
     Ok(lab.questions.iter().filter(|question| !is_answered_correctly(question, &answers)).cloned().collect())
 }
 
-fn missed_goal_from_proof(proof: Proof) -> MissedGoal {
+fn missed_goal_from_proof(proof: Proof) -> MissedLabGoal {
     let blamed =
         |finding: &Finding| finding.runbook.as_ref().map(|line| format!("{}: {}", line.location, line.command));
-    MissedGoal {
-        // A proof's summary counts only the faults that the proof adds, not those of the lab.
-        why: proof.counterexample.as_ref().map_or(proof.finding, |found| found.plans_own.message.clone()),
-        command: proof.findings.iter().find_map(blamed),
+    MissedLabGoal {
+        // Prefer the counterexample's message: the proof's summary counts only injected faults, not the lab's own
+        // faults.
+        reason: proof.counterexample.as_ref().map_or(proof.finding, |found| found.plans_own.message.clone()),
+        runbook_command: proof.findings.iter().find_map(blamed),
         counterexample: proof.counterexample.map(Box::new),
         warnings: Vec::new(),
     }
@@ -182,9 +189,9 @@ fn with_proof_options<R>(stop: &AtomicBool, prove: impl FnOnce(&Ask, &mut Work<'
         faults: 0,
         kinds: Vec::new(),
         laws: None,
-        seeds: MAX_SEEDS,
+        seeds: MAX_GRADING_SEEDS,
         bound: FAILURE_RATE_BOUND,
-        confidence: CONFIDENCE,
+        confidence: GRADING_CONFIDENCE_LEVEL,
         statics: false,
         faults_per_hour: None,
     };

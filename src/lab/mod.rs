@@ -30,7 +30,7 @@ use exercises as of;
 pub use answers::misread;
 pub(crate) use answers::{blank_answers_file, reference_answers_file};
 pub(crate) use definition::{
-    ANSWERS_FILE, EditablePart, FileSet, Hint, ID_FILE, LabDefinition, Question as AskedQuestion, README_FILE,
+    ANSWERS_FILE, EditablePart, FileSet, Hint, LAB_ID_FILE, LabDefinition, Question as AskedQuestion, README_FILE,
     RUNBOOK_FILE, SCENARIO_FILE, is_manifest,
 };
 pub use diff::changes;

@@ -40,7 +40,7 @@ pub(crate) struct StudentProgressRow {
     pub(crate) title: String,
     /// Whether the directory holds the lab in the form of releases up to 0.2.
     pub(crate) first_edition: bool,
-    /// What the teacher must do before the row can be graded.
+    /// What the teacher must fix before the student's lab directory can be graded.
     pub(crate) problem: Option<String>,
 }
 

@@ -57,7 +57,7 @@ fn check_fault_injected(outcome: &Outcome) -> Option<String> {
 
 /// Rejects a managed control plane in a lab about etcd quorum, because its etcd cannot be observed.
 fn check_etcd_observable(lab: &LabDefinition, outcome: &Outcome) -> Option<String> {
-    let is_hidden = lab.violates.as_deref() == Some("etcd-quorum") && outcome.etcd.is_none();
+    let is_hidden = lab.violated_invariant.as_deref() == Some("etcd-quorum") && outcome.etcd.is_none();
     is_hidden.then(|| {
         format!(
             "strategy {} uses a managed control plane, so etcd quorum cannot be checked; choose a strategy that \

@@ -19,7 +19,7 @@ pub(crate) struct LabWithDefects {
 }
 
 impl LabWithDefects {
-    /// Converts numbered labs, each with whether its solution passed.
+    /// Converts first-edition labs, each given with its number and whether its solution passed.
     pub(crate) fn from_legacy_labs(labs_and_passed: &[((usize, &Lab), bool)]) -> Vec<LabWithDefects> {
         let convert = |((number, lab), passes): &((usize, &Lab), bool)| LabWithDefects {
             lab: lab.to_numbered_definition(*number),
@@ -55,7 +55,7 @@ pub(crate) fn find_lab_defects(lab: &LabDefinition, stop: &AtomicBool) -> Result
         defects.extend(starting_files_defect(lab, grade(&answered)?));
     }
     let mut solved = answered.clone();
-    solved.files.extend(lab.solution.clone());
+    solved.files.extend(lab.solution_files.clone());
     defects.extend(
         why_submission_fails(grade(&solved)?).map(|why| format!("the reference solution does not pass: {why}")),
     );
@@ -82,10 +82,10 @@ fn starting_files_defect(lab: &LabDefinition, graded: Result<Grade, String>) -> 
     let violated = match graded {
         Err(errors) => return Some(format!("the starting files are invalid: {errors}")),
         Ok(Grade::Passed) => return Some("the starting files already pass".to_owned()),
-        Ok(Grade::Fails(shortfall)) => shortfall.counterexample.map(|found| found.law),
-        Ok(Grade::Changed(_) | Grade::Unanswered(_)) => None,
+        Ok(Grade::GoalMissed(shortfall)) => shortfall.counterexample.map(|found| found.law),
+        Ok(Grade::LockedItemsChanged(_) | Grade::Unanswered(_)) => None,
     };
-    let expected = lab.violates.as_ref().filter(|expected| violated.as_ref() != Some(*expected))?;
+    let expected = lab.violated_invariant.as_ref().filter(|expected| violated.as_ref() != Some(*expected))?;
     Some(format!(
         "the starting files should violate {expected}, but violate {}",
         violated.as_deref().unwrap_or("nothing")
@@ -96,17 +96,17 @@ fn starting_files_defect(lab: &LabDefinition, graded: Result<Grade, String>) -> 
 fn why_submission_fails(graded: Result<Grade, String>) -> Option<String> {
     match graded {
         Ok(Grade::Passed) => None,
-        Ok(Grade::Changed(keys)) => Some(format!("it changes locked keys: {}", keys.join(", "))),
+        Ok(Grade::LockedItemsChanged(keys)) => Some(format!("it changes locked keys: {}", keys.join(", "))),
         Ok(Grade::Unanswered(_)) => Some("an answer is incorrect".to_owned()),
-        Ok(Grade::Fails(shortfall)) => Some(shortfall.why),
+        Ok(Grade::GoalMissed(shortfall)) => Some(shortfall.reason),
         Err(errors) => Some(errors),
     }
 }
 
 fn apply_edit(edit: &StartingFileEdit, work: &mut Submission) {
     let text = work.files.entry(edit.file.clone()).or_default();
-    match &edit.replace {
-        Some(old) => *text = text.replacen(old.as_str(), &edit.with, 1),
-        None => text.push_str(&edit.with),
+    match &edit.old_text {
+        Some(old) => *text = text.replacen(old.as_str(), &edit.new_text, 1),
+        None => text.push_str(&edit.new_text),
     }
 }

@@ -9,15 +9,15 @@ use super::fields::{self, FileFields};
 use crate::import::{self, FACTS_FILE, Files, Options};
 use crate::scenario::{self, Scenario};
 
-/// The files that are graded.
+/// A student's lab files, as submitted for grading.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Submission {
-    /// The directory that messages name.
+    /// The path of the student's directory, as shown in messages.
     pub(crate) dir: PathBuf,
     pub(crate) files: FileSet,
 }
 
-/// The scenario of a submission.
+/// The scenario built from a student's files, with the import's warnings.
 pub(super) struct ScenarioWithWarnings {
     pub(super) scenario: Scenario,
     /// The import's warnings about the manifests, formatted for a terminal.
@@ -27,14 +27,13 @@ pub(super) struct ScenarioWithWarnings {
 impl Submission {
     /// The lab's starting files, unchanged.
     pub(super) fn from_starting_files(lab: &LabDefinition) -> Submission {
-        Submission { dir: PathBuf::new(), files: lab.start.clone() }
+        Submission { dir: PathBuf::new(), files: lab.starting_files.clone() }
     }
 
     pub(super) fn file_text(&self, name: &str) -> &str {
         self.files.get(name).map_or("", String::as_str)
     }
 
-    /// The path of a file, for messages.
     pub(super) fn file_path(&self, name: &str) -> String {
         if self.dir == Path::new(".") { name.to_owned() } else { self.dir.join(name).to_string_lossy().into_owned() }
     }
@@ -50,7 +49,7 @@ impl Submission {
     /// Returns the formatted syntax errors of all files.
     pub(super) fn forbidden_changes(&self, lab: &LabDefinition) -> Result<Vec<String>, String> {
         let (mut changed, mut errors) = (Vec::new(), Vec::new());
-        for (name, start) in lab.start.iter().filter(|(name, start)| self.file_text(name) != start.as_str()) {
+        for (name, start) in lab.starting_files.iter().filter(|(name, start)| self.file_text(name) != start.as_str()) {
             let editable: &[String] = match lab.editable.get(name) {
                 Some(EditablePart::Everything) => continue,
                 Some(EditablePart::Keys(keys)) => keys,
@@ -75,14 +74,15 @@ impl Submission {
     /// # Errors
     /// Returns the formatted errors of the scenario, manifests or runbook.
     pub(super) fn load_scenario(&self, lab: &LabDefinition) -> Result<ScenarioWithWarnings, String> {
-        let mut loaded = if lab.start.contains_key(SCENARIO_FILE) {
+        let mut loaded = if lab.starting_files.contains_key(SCENARIO_FILE) {
             let scenario = scenario::parse(&self.file_path(SCENARIO_FILE), self.file_text(SCENARIO_FILE), &[], None);
             ScenarioWithWarnings { scenario: scenario.map_err(|refused| format!("{refused:#}"))?, warnings: Vec::new() }
         } else {
             self.scenario_from_manifests(lab)?
         };
-        if lab.start.contains_key(RUNBOOK_FILE) {
-            // The file name is part of the hash, so a path would keep equal runbooks from sharing a proof.
+        if lab.starting_files.contains_key(RUNBOOK_FILE) {
+            // Pass the bare file name: it is part of the scenario's hash, so with full paths identical runbooks could
+            // not share a cached proof.
             let with_runbook = loaded.scenario.with_runbook(RUNBOOK_FILE, self.file_text(RUNBOOK_FILE));
             loaded.scenario = with_runbook.map_err(|refused| format!("{refused:#}"))?;
         }
@@ -90,13 +90,13 @@ impl Submission {
     }
 
     fn scenario_from_manifests(&self, lab: &LabDefinition) -> Result<ScenarioWithWarnings, String> {
-        let manifests = lab.start.keys().filter(|name| is_manifest(name));
+        let manifests = lab.starting_files.keys().filter(|name| is_manifest(name));
         let imported = Files::from_named_texts(manifests.map(|name| (self.file_path(name), self.file_text(name))))
-            .and_then(|files| match lab.start.contains_key(FACTS_FILE) {
+            .and_then(|files| match lab.starting_files.contains_key(FACTS_FILE) {
                 true => files.with_facts(&self.file_path(FACTS_FILE), self.file_text(FACTS_FILE)),
                 false => Ok(files),
             })
-            .and_then(|files| import::import(&files, &Options { to: lab.to.clone(), ..Options::default() }))
+            .and_then(|files| import::import(&files, &Options { to: lab.target_version.clone(), ..Options::default() }))
             .map_err(|error| error.to_string())?;
         let scenario = Scenario::from_import(&imported, &[], None).map_err(|refused| format!("{refused:#}"))?;
         Ok(ScenarioWithWarnings { scenario, warnings: imported.warnings().map(ToString::to_string).collect() })

@@ -11,32 +11,32 @@ use crate::world::messages::fact::Fact;
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct QuorumAndLeaderHistory {
     /// Time without quorum.
-    pub(crate) broken: Lasting,
+    pub(crate) without_quorum: Lasting,
     pub(crate) leaderless: Lasting,
     pub(crate) leader_changes: u64,
     /// The trace event at which the fewest further members could fail. `None` if the application has no quorum rule.
-    pub(crate) tightest: Option<QuorumState>,
-    pub(crate) first_break: Option<QuorumState>,
+    pub(crate) lowest_margin: Option<QuorumState>,
+    pub(crate) first_quorum_loss: Option<QuorumState>,
 }
 
-/// The contents of a [`Fact::AppQuorumIs`].
+/// The quorum state of a replicated application, as reported by a [`Fact::AppQuorumIs`] trace event.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct QuorumState {
-    pub(crate) heard: Heard,
-    pub(crate) up: u32,
-    pub(crate) needed: u32,
+    pub(crate) trace_event: Heard,
+    pub(crate) members_up: u32,
+    pub(crate) members_needed: u32,
     /// The number of Ready pods that were not in sync.
-    pub(crate) lagging: u32,
+    pub(crate) members_lagging: u32,
 }
 
 impl QuorumState {
     /// How many more members could have failed. Negative without quorum.
     pub(crate) fn spare_members(&self) -> i64 {
-        i64::from(self.up) - i64::from(self.needed)
+        i64::from(self.members_up) - i64::from(self.members_needed)
     }
 }
 
-/// The history of each replicated application, by the workload that stands for it.
+/// The quorum and leader history of each replicated application, keyed by the application's main workload.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct ReplicatedAppHistories(pub(crate) BTreeMap<AppId, QuorumAndLeaderHistory>);
 
@@ -45,12 +45,19 @@ impl ReplicatedAppHistories {
     #[inline(never)]
     pub(super) fn record_quorum_or_leader_event(&mut self, trace_event: &Heard) {
         if let Fact::AppQuorumIs { app, up, needed, lagging } = trace_event.fact {
-            let (history, state) =
-                (self.0.entry(app).or_default(), QuorumState { heard: *trace_event, up, needed, lagging });
-            history.broken.set(state.spare_members() < 0, trace_event.at);
-            history.tightest =
-                history.tightest.filter(|known| known.spare_members() <= state.spare_members()).or(Some(state));
-            history.first_break = history.first_break.or((state.spare_members() < 0).then_some(state));
+            let (history, state) = (
+                self.0.entry(app).or_default(),
+                QuorumState {
+                    trace_event: *trace_event,
+                    members_up: up,
+                    members_needed: needed,
+                    members_lagging: lagging,
+                },
+            );
+            history.without_quorum.set(state.spare_members() < 0, trace_event.at);
+            history.lowest_margin =
+                history.lowest_margin.filter(|known| known.spare_members() <= state.spare_members()).or(Some(state));
+            history.first_quorum_loss = history.first_quorum_loss.or((state.spare_members() < 0).then_some(state));
         } else if let Fact::AppLeaderIs { app, leader } = trace_event.fact {
             let history = self.0.entry(app).or_default();
             history.leaderless.set(leader.is_none(), trace_event.at);

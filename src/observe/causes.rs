@@ -18,20 +18,20 @@ use crate::world::tables::watch::ClientKind;
 enum EventSubject {
     Pod(PodId),
     Node(NodeId),
-    Master(MasterId),
+    ControlPlaneNode(MasterId),
     App(AppId),
     /// The propagation of a workload's endpoints to kube-proxy and routers. Never a root cause.
-    Rules(AppId),
+    EndpointPropagation(AppId),
     /// A step of the upgrade plan.
-    Step(Unit),
+    UpgradeStep(Unit),
     /// etcd and the Kubernetes API as a whole, and their control-plane and operator clients.
     ControlPlane,
     /// An injected fault, which is relevant to every event that follows from it.
     Fault,
     /// An effect on client requests. Such an event never counts as the cause of another event.
-    Users,
+    ClientRequests,
     /// An event that causes nothing: the end of a step or of the upgrade, or a cordon.
-    Idle,
+    NoEffect,
 }
 
 fn subject_of(fact: &Fact) -> EventSubject {
@@ -50,12 +50,14 @@ fn subject_of(fact: &Fact) -> EventSubject {
         Fact::MachineStopping { node } | Fact::MachineOff { node } => EventSubject::Node(node),
         Fact::NodeRegistered { node, .. } | Fact::NodeReadyIs { node, .. } => EventSubject::Node(node),
         Fact::NodeDeleted { node } => EventSubject::Node(node),
-        Fact::MemberStarted { member } | Fact::MemberStopped { member } => EventSubject::Master(member),
-        Fact::MemberIs { member, .. } | Fact::MemberRefused { member, .. } => EventSubject::Master(member),
-        Fact::MemberCorrupt { member } => EventSubject::Master(member),
-        Fact::ServerReady { master } | Fact::ServerStopping { master } => EventSubject::Master(master),
-        Fact::ServerStopped { master } | Fact::ServerInRotation { master, .. } => EventSubject::Master(master),
-        Fact::RulesProgrammed { app, .. } | Fact::RouterFollows { app, .. } => EventSubject::Rules(app),
+        Fact::MemberStarted { member } | Fact::MemberStopped { member } => EventSubject::ControlPlaneNode(member),
+        Fact::MemberIs { member, .. } | Fact::MemberRefused { member, .. } => EventSubject::ControlPlaneNode(member),
+        Fact::MemberCorrupt { member } => EventSubject::ControlPlaneNode(member),
+        Fact::ServerReady { master } | Fact::ServerStopping { master } => EventSubject::ControlPlaneNode(master),
+        Fact::ServerStopped { master } | Fact::ServerInRotation { master, .. } => {
+            EventSubject::ControlPlaneNode(master)
+        }
+        Fact::RulesProgrammed { app, .. } | Fact::RouterFollows { app, .. } => EventSubject::EndpointPropagation(app),
         Fact::AppScaled { app, .. } | Fact::RolloutStalled { app } | Fact::RolloutIs { app, .. } => {
             EventSubject::App(app)
         }
@@ -63,7 +65,7 @@ fn subject_of(fact: &Fact) -> EventSubject {
         Fact::PodInSync { pod } | Fact::EvictionDenied { pod, .. } | Fact::OperatorDeletes { pod } => {
             EventSubject::Pod(pod)
         }
-        Fact::StepBegan { unit, .. } => EventSubject::Step(unit),
+        Fact::StepBegan { unit, .. } => EventSubject::UpgradeStep(unit),
         Fact::ClientServed { client, .. } => match client {
             ClientKind::Kubelet(node) | ClientKind::Proxy(node) => EventSubject::Node(node),
             ClientKind::Router(pod, _) => EventSubject::Pod(pod),
@@ -79,10 +81,10 @@ fn subject_of(fact: &Fact) -> EventSubject {
         // Faults, their repairs and etcd restores are relevant to every event that follows from them.
         Fact::FaultStruck { .. } | Fact::FaultRepaired { .. } | Fact::Restored { .. } => EventSubject::Fault,
         Fact::LaunchRefused { .. } | Fact::WebhookFailed { .. } => EventSubject::Fault,
-        Fact::RequestsLost { .. } | Fact::Exposed { .. } => EventSubject::Users,
-        Fact::ExposureBegan { .. } | Fact::ExposureEnded { .. } => EventSubject::Users,
+        Fact::RequestsLost { .. } | Fact::Exposed { .. } => EventSubject::ClientRequests,
+        Fact::ExposureBegan { .. } | Fact::ExposureEnded { .. } => EventSubject::ClientRequests,
         // A cordon is already reported by the upgrade step that performs it.
-        Fact::StepEnded { .. } | Fact::PlanEnded { .. } | Fact::NodeCordoned { .. } => EventSubject::Idle,
+        Fact::StepEnded { .. } | Fact::PlanEnded { .. } | Fact::NodeCordoned { .. } => EventSubject::NoEffect,
     }
 }
 
@@ -114,19 +116,19 @@ struct CausalChainSubjects {
     app: Option<AppId>,
     pod: Option<PodId>,
     node: Option<NodeId>,
-    master: Option<MasterId>,
+    control_plane_node: Option<MasterId>,
     /// Whether the chain is about etcd or the API, so that only control-plane nodes are relevant.
-    of_masters: bool,
+    is_about_control_plane: bool,
     /// For a causal chain about failed requests: the workloads that those requests pass through. Pods of other
     /// workloads are irrelevant.
-    path: Option<[AppId; 2]>,
+    request_path: Option<[AppId; 2]>,
 }
 
 impl CausalChainSubjects {
     /// Returns the initial subjects of a causal chain that ends with `fact`.
     fn from_event(fact: &Fact, trace: &Trace) -> CausalChainSubjects {
         let mut subjects = CausalChainSubjects {
-            path: backend_and_entry_workloads(fact, &trace.names),
+            request_path: backend_and_entry_workloads(fact, &trace.names),
             ..CausalChainSubjects::default()
         };
         match pod_and_loss_cause(fact) {
@@ -137,12 +139,12 @@ impl CausalChainSubjects {
             Some((_, _)) => {}
             None => subjects.narrow_to(subject_of(fact), trace),
         }
-        subjects.of_masters = matches!(fact, Fact::QuorumIs { .. } | Fact::ApiServes { .. });
+        subjects.is_about_control_plane = matches!(fact, Fact::QuorumIs { .. } | Fact::ApiServes { .. });
         subjects
     }
 
     fn has_no_pod_or_node(&self) -> bool {
-        self.pod.is_none() && self.node.is_none() && self.master.is_none()
+        self.pod.is_none() && self.node.is_none() && self.control_plane_node.is_none()
     }
 
     /// Whether an event with subject `subject` is relevant to this causal chain.
@@ -150,27 +152,35 @@ impl CausalChainSubjects {
         let names = &trace.names;
         let is_masters = |node: NodeId| names.master_of.get(node).is_some_and(Option::is_some);
         match subject {
-            EventSubject::Pod(_) | EventSubject::App(_) | EventSubject::Step(Unit::Pool(_)) if self.of_masters => false,
-            EventSubject::Node(node) | EventSubject::Step(Unit::Node(node)) if self.of_masters && !is_masters(node) => {
+            EventSubject::Pod(_) | EventSubject::App(_) | EventSubject::UpgradeStep(Unit::Pool(_))
+                if self.is_about_control_plane =>
+            {
+                false
+            }
+            EventSubject::Node(node) | EventSubject::UpgradeStep(Unit::Node(node))
+                if self.is_about_control_plane && !is_masters(node) =>
+            {
                 false
             }
             EventSubject::Pod(pod) => match self.pod {
                 Some(own) => own == pod,
                 None if self.app.is_some() => names.app_of.get(pod) == self.app.as_ref(),
-                None => self.path.is_none_or(|path| names.app_of.get(pod).is_some_and(|app| path.contains(app))),
+                None => {
+                    self.request_path.is_none_or(|path| names.app_of.get(pod).is_some_and(|app| path.contains(app)))
+                }
             },
             EventSubject::Node(node) => self.has_no_pod_or_node() || self.involves_node(node, names),
-            EventSubject::Master(master) => {
-                self.has_no_pod_or_node() && self.app.is_none() || self.master == Some(master)
+            EventSubject::ControlPlaneNode(master) => {
+                self.has_no_pod_or_node() && self.app.is_none() || self.control_plane_node == Some(master)
             }
             EventSubject::App(app) => self.app.is_none_or(|own| own == app),
-            EventSubject::Rules(app) => self.app == Some(app),
-            EventSubject::Step(Unit::Node(node)) => self.has_no_pod_or_node() || self.involves_node(node, names),
-            EventSubject::Step(Unit::Pool(_)) => self.master.is_none(),
-            EventSubject::Step(Unit::Masters) => self.master.is_some() || self.has_no_pod_or_node(),
-            EventSubject::Step(Unit::Cluster) | EventSubject::Fault => true,
+            EventSubject::EndpointPropagation(app) => self.app == Some(app),
+            EventSubject::UpgradeStep(Unit::Node(node)) => self.has_no_pod_or_node() || self.involves_node(node, names),
+            EventSubject::UpgradeStep(Unit::Pool(_)) => self.control_plane_node.is_none(),
+            EventSubject::UpgradeStep(Unit::Masters) => self.control_plane_node.is_some() || self.has_no_pod_or_node(),
+            EventSubject::UpgradeStep(Unit::Cluster) | EventSubject::Fault => true,
             EventSubject::ControlPlane => self.has_no_pod_or_node() && self.app.is_none(),
-            EventSubject::Users | EventSubject::Idle => false,
+            EventSubject::ClientRequests | EventSubject::NoEffect => false,
         }
     }
 
@@ -178,7 +188,7 @@ impl CausalChainSubjects {
     fn involves_node(&self, node: NodeId, names: &Names) -> bool {
         let master = names.master_of.get(node).copied().flatten();
         let same_place = |own: NodeId| own == node || base_node_name(names, own) == base_node_name(names, node);
-        self.node.is_some_and(same_place) || master.is_some() && self.master == master
+        self.node.is_some_and(same_place) || master.is_some() && self.control_plane_node == master
     }
 
     /// Narrows the objects that this causal chain is about to those of a newly found cause.
@@ -193,16 +203,16 @@ impl CausalChainSubjects {
             }
             EventSubject::Node(node) => {
                 self.node = Some(node);
-                self.master = trace.names.master_of.get(node).copied().flatten();
+                self.control_plane_node = trace.names.master_of.get(node).copied().flatten();
             }
-            EventSubject::Master(master) => self.master = Some(master),
+            EventSubject::ControlPlaneNode(master) => self.control_plane_node = Some(master),
             EventSubject::App(app) => self.app = Some(app),
-            EventSubject::Rules(_)
-            | EventSubject::Step(_)
+            EventSubject::EndpointPropagation(_)
+            | EventSubject::UpgradeStep(_)
             | EventSubject::ControlPlane
             | EventSubject::Fault
-            | EventSubject::Users
-            | EventSubject::Idle => {}
+            | EventSubject::ClientRequests
+            | EventSubject::NoEffect => {}
         }
     }
 }
@@ -250,7 +260,7 @@ pub fn leading_to(trace: &Trace, last: usize) -> Vec<usize> {
     let first = places.first().copied().unwrap_or(last);
     if is_api_access_lost(trace, first) {
         places.extend(collect_cause_indices(
-            CausalChainSubjects { of_masters: true, ..CausalChainSubjects::default() },
+            CausalChainSubjects { is_about_control_plane: true, ..CausalChainSubjects::default() },
             trace,
             first,
         ));
@@ -293,7 +303,7 @@ fn cause_indices(trace: &Trace, effect_index: usize) -> BTreeSet<usize> {
     // Nothing happened to the pod itself, so either the path to the pod failed or the workload's other pods are gone.
     if places.is_empty() && pod_and_loss_cause(fact).is_some() {
         let places = collect_cause_indices(
-            CausalChainSubjects { path: subjects.path, ..CausalChainSubjects::default() },
+            CausalChainSubjects { request_path: subjects.request_path, ..CausalChainSubjects::default() },
             trace,
             effect_index,
         );

@@ -5,42 +5,42 @@ use crate::base::{Span, Time};
 /// A union of time intervals, some of which may still be open.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Covered {
-    /// Number of open intervals. `since` is when this count last rose from zero.
-    open: u32,
-    since: Time,
+    /// The number of intervals that are currently open.
+    open_count: u32,
+    open_since: Time,
     /// Closed intervals, ordered by end time.
-    closed: Vec<(Time, Time)>,
+    closed_intervals: Vec<(Time, Time)>,
 }
 
 impl Covered {
     /// Opens an interval at `now`.
     pub fn begin(&mut self, now: Time) {
-        if self.open == 0 {
-            self.since = now;
+        if self.open_count == 0 {
+            self.open_since = now;
         }
-        self.open += 1;
+        self.open_count += 1;
     }
     /// Closes one open interval at `now`.
     pub fn end(&mut self, now: Time) {
-        self.open = self.open.saturating_sub(1);
-        if self.open == 0 {
-            self.add(self.since, now);
+        self.open_count = self.open_count.saturating_sub(1);
+        if self.open_count == 0 {
+            self.add(self.open_since, now);
         }
     }
     /// Adds an interval that has already ended.
     pub fn add(&mut self, from: Time, to: Time) {
-        match self.closed.last_mut() {
+        match self.closed_intervals.last_mut() {
             Some((start, end)) if from <= *end => (*start, *end) = ((*start).min(from), (*end).max(to)),
-            Some(_) | None => self.closed.push((from, to)),
+            Some(_) | None => self.closed_intervals.push((from, to)),
         }
     }
     /// Whether any interval is open.
     pub const fn is_open(&self) -> bool {
-        self.open > 0
+        self.open_count > 0
     }
     /// Returns the end of the last interval, which is `now` if one is open.
     pub(crate) fn last_interval_end(&self, now: Time) -> Time {
-        if self.is_open() { now } else { self.closed.last().map_or(Time::ZERO, |(_, end)| *end) }
+        if self.is_open() { now } else { self.closed_intervals.last().map_or(Time::ZERO, |(_, end)| *end) }
     }
     /// Returns the total time covered up to `now`, counting overlaps once.
     pub fn total(&self, now: Time) -> Span {
@@ -50,7 +50,7 @@ impl Covered {
     pub(crate) fn union_duration<'a>(parts: impl IntoIterator<Item = &'a Covered>, now: Time) -> Span {
         let mut all = Vec::new();
         for part in parts {
-            all.extend(part.closed.iter().copied().chain(part.is_open().then_some((part.since, now))));
+            all.extend(part.closed_intervals.iter().copied().chain(part.is_open().then_some((part.open_since, now))));
         }
         all.sort_unstable();
         let (mut total, mut reached) = (Span::ZERO, Time::ZERO);

@@ -31,18 +31,18 @@ pub trait Named {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Digest {
     lanes: [u64; 2],
-    words: u64,
+    word_count: u64,
 }
 
 impl Default for Digest {
     fn default() -> Self {
-        Digest { lanes: [0x243f_6a88_85a3_08d3, 0x1319_8a2e_0370_7344], words: 0 }
+        Digest { lanes: [0x243f_6a88_85a3_08d3, 0x1319_8a2e_0370_7344], word_count: 0 }
     }
 }
 
 impl Digest {
     fn mix_word(&mut self, word: u64) {
-        self.words += 1;
+        self.word_count += 1;
         self.lanes[0] = mix(self.lanes[0] ^ word);
         self.lanes[1] = mix(self.lanes[1].rotate_left(23).wrapping_add(word ^ self.lanes[0]));
     }
@@ -60,14 +60,14 @@ impl Digest {
     /// Returns the digest of the events so far, as 32 hexadecimal digits.
     pub fn hex(&self) -> String {
         let mut hasher = blake3::Hasher::new();
-        for word in [self.lanes[0], self.lanes[1], self.words] {
+        for word in [self.lanes[0], self.lanes[1], self.word_count] {
             hasher.update(&word.to_le_bytes());
         }
         hasher.finalize().to_hex()[..32].to_owned()
     }
 }
 
-fn upgrade_target_code(unit: Unit, names: &impl Named) -> u64 {
+fn encode_upgrade_target(unit: Unit, names: &impl Named) -> u64 {
     match unit {
         Unit::Node(node) => names.node(node).0,
         Unit::Pool(pool) => names.pool(pool).0,
@@ -76,19 +76,19 @@ fn upgrade_target_code(unit: Unit, names: &impl Named) -> u64 {
     }
 }
 
-fn optional_pool_code(pool: Option<PoolId>, names: &impl Named) -> u64 {
+fn encode_optional_pool(pool: Option<PoolId>, names: &impl Named) -> u64 {
     pool.map_or(0, |pool| names.pool(pool).0)
 }
 
-fn version_code(version: Version) -> u64 {
+fn encode_version(version: Version) -> u64 {
     u64::from(version.minor) << 16 | u64::from(version.patch)
 }
 
-fn optional_pod_code(pod: Option<PodId>, names: &impl Named) -> u64 {
+fn encode_optional_pod(pod: Option<PodId>, names: &impl Named) -> u64 {
     pod.map_or(0, |pod| names.pod(pod).0)
 }
 
-fn component_code(component: Component) -> u64 {
+fn encode_component(component: Component) -> u64 {
     match component {
         Component::ControllerManager => 0,
         Component::Scheduler => 1,
@@ -96,17 +96,17 @@ fn component_code(component: Component) -> u64 {
 }
 
 /// Encodes an API client for hashing: a code for its kind, and the identity of its node, pod or upgrade tool.
-fn client_code(client: ClientKind, names: &impl Named) -> (u64, u64) {
+fn encode_api_client(client: ClientKind, names: &impl Named) -> (u64, u64) {
     match client {
         ClientKind::Kubelet(of) => (0, names.node(of).0),
         ClientKind::Proxy(of) => (1, names.node(of).0),
         ClientKind::Router(of, _) => (2, names.pod(of).0),
-        ClientKind::Elected(of, on) => (3 + component_code(of), member_code(on)),
+        ClientKind::Elected(of, on) => (3 + encode_component(of), encode_etcd_member(on)),
         ClientKind::Operator(of) => (8, of.index() as u64),
     }
 }
 
-fn error_code(error: ApiError) -> u64 {
+fn encode_api_error(error: ApiError) -> u64 {
     match error {
         ApiError::Refused => 0,
         ApiError::Reset => 1,
@@ -122,19 +122,19 @@ fn error_code(error: ApiError) -> u64 {
     }
 }
 
-fn member_code(master: MasterId) -> u64 {
-    master.index() as u64
+fn encode_etcd_member(member: MasterId) -> u64 {
+    member.index() as u64
 }
 
-fn optional_member_code(member: Option<MasterId>) -> u64 {
-    member.map_or(0, |member| member_code(member) + 1)
+fn encode_optional_etcd_member(member: Option<MasterId>) -> u64 {
+    member.map_or(0, |member| encode_etcd_member(member) + 1)
 }
 
-fn result_code(result: Result<(), ApiError>) -> u64 {
-    result.map_or_else(|why| error_code(why) + 1, |()| 0)
+fn encode_api_result(result: Result<(), ApiError>) -> u64 {
+    result.map_or_else(|why| encode_api_error(why) + 1, |()| 0)
 }
 
-fn endpoint_code(endpoint: Endpoint) -> u64 {
+fn encode_endpoint(endpoint: Endpoint) -> u64 {
     match endpoint {
         Endpoint::Absent => 0,
         Endpoint::Ready => 1,
@@ -142,7 +142,7 @@ fn endpoint_code(endpoint: Endpoint) -> u64 {
     }
 }
 
-fn readiness_code(ready: NodeReady) -> u64 {
+fn encode_node_readiness(ready: NodeReady) -> u64 {
     match ready {
         NodeReady::True => 0,
         NodeReady::False => 1,
@@ -224,7 +224,7 @@ fn event_tag(fact: &Fact) -> u64 {
 
 /// Writes the fields `fields` into `words` after the event's type tag. Returns the number of words used, including the
 /// tag.
-fn write_fields(words: &mut [u64; 6], fields: &[u64]) -> usize {
+fn write_fields_after_tag(words: &mut [u64; 6], fields: &[u64]) -> usize {
     words[1..=fields.len()].copy_from_slice(fields);
     fields.len() + 1
 }
@@ -232,14 +232,17 @@ fn write_fields(words: &mut [u64; 6], fields: &[u64]) -> usize {
 /// Encodes the fields of an etcd cluster event. Returns the number of words used, including the tag.
 fn encode_etcd_event(fact: &Fact, words: &mut [u64; 6]) -> usize {
     match *fact {
-        Fact::MemberIs { member, standing } => write_fields(words, &[member_code(member), standing as u64]),
-        Fact::MemberCorrupt { member } => write_fields(words, &[member_code(member)]),
-        Fact::QuorumIs { up, voters } => write_fields(words, &[u64::from(up), u64::from(voters)]),
-        Fact::MemberRefused { member, version, cluster } => {
-            write_fields(words, &[member_code(member), u64::from(version.minor), u64::from(cluster.minor)])
+        Fact::MemberIs { member, standing } => {
+            write_fields_after_tag(words, &[encode_etcd_member(member), standing as u64])
         }
+        Fact::MemberCorrupt { member } => write_fields_after_tag(words, &[encode_etcd_member(member)]),
+        Fact::QuorumIs { up, voters } => write_fields_after_tag(words, &[u64::from(up), u64::from(voters)]),
+        Fact::MemberRefused { member, version, cluster } => write_fields_after_tag(
+            words,
+            &[encode_etcd_member(member), u64::from(version.minor), u64::from(cluster.minor)],
+        ),
         Fact::Restored { age, writes, gone, back, nodes } => {
-            write_fields(words, &[age.as_nanos(), writes, u64::from(gone), u64::from(back), u64::from(nodes)])
+            write_fields_after_tag(words, &[age.as_nanos(), writes, u64::from(gone), u64::from(back), u64::from(nodes)])
         }
         _ => 1,
     }
@@ -248,31 +251,41 @@ fn encode_etcd_event(fact: &Fact, words: &mut [u64; 6]) -> usize {
 /// Encodes the fields of an API server or API client event. Returns the number of words used, including the tag.
 fn encode_api_event(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
     match *fact {
-        Fact::SkewBroken { master: server, server: theirs, client } => {
-            write_fields(words, &[member_code(server), u64::from(theirs.minor), u64::from(client.minor)])
-        }
+        Fact::SkewBroken { master: server, server: theirs, client } => write_fields_after_tag(
+            words,
+            &[encode_etcd_member(server), u64::from(theirs.minor), u64::from(client.minor)],
+        ),
         Fact::ServerReady { master: server }
         | Fact::ServerStopping { master: server }
-        | Fact::ServerStopped { master: server } => write_fields(words, &[member_code(server)]),
-        Fact::ServerInRotation { master: server, used } => write_fields(words, &[member_code(server), u64::from(used)]),
+        | Fact::ServerStopped { master: server } => write_fields_after_tag(words, &[encode_etcd_member(server)]),
+        Fact::ServerInRotation { master: server, used } => {
+            write_fields_after_tag(words, &[encode_etcd_member(server), u64::from(used)])
+        }
         Fact::ApiServes { answering, in_rotation } => {
-            write_fields(words, &[u64::from(answering), u64::from(in_rotation)])
+            write_fields_after_tag(words, &[u64::from(answering), u64::from(in_rotation)])
         }
-        Fact::ApiFailed { error: why } => write_fields(words, &[error_code(why)]),
+        Fact::ApiFailed { error: why } => write_fields_after_tag(words, &[encode_api_error(why)]),
         Fact::LeaseTaken { component: of, master: holder } | Fact::LeaseLost { component: of, master: holder } => {
-            write_fields(words, &[component_code(of), member_code(holder)])
+            write_fields_after_tag(words, &[encode_component(of), encode_etcd_member(holder)])
         }
-        Fact::Probed { probe, target, sent, result, took } => write_fields(
+        Fact::Probed { probe, target, sent, result, took } => write_fields_after_tag(
             words,
-            &[names.probe(probe).0, optional_member_code(target), sent.nanos(), result_code(result), took.as_nanos()],
+            &[
+                names.probe(probe).0,
+                encode_optional_etcd_member(target),
+                sent.nanos(),
+                encode_api_result(result),
+                took.as_nanos(),
+            ],
         ),
         Fact::ClientServed { client: of, served } => {
-            let (kind, whose) = client_code(of, names);
-            write_fields(words, &[kind, whose, u64::from(served)])
+            let (kind, whose) = encode_api_client(of, names);
+            write_fields_after_tag(words, &[kind, whose, u64::from(served)])
         }
-        Fact::WebhookFailed { webhook, master: server, loss, ignored } => {
-            write_fields(words, &[webhook.index() as u64, member_code(server), loss as u64, u64::from(ignored)])
-        }
+        Fact::WebhookFailed { webhook, master: server, loss, ignored } => write_fields_after_tag(
+            words,
+            &[webhook.index() as u64, encode_etcd_member(server), loss as u64, u64::from(ignored)],
+        ),
         _ => 1,
     }
 }
@@ -284,14 +297,18 @@ fn encode_node_event(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> u
         | Fact::MachineStopping { node }
         | Fact::MachineOff { node }
         | Fact::MachineUp { node }
-        | Fact::NodeDeleted { node } => write_fields(words, &[names.node(node).0]),
-        Fact::NodeRegistered { node, version: its } => write_fields(words, &[names.node(node).0, version_code(its)]),
-        Fact::NodeReadyIs { node, ready: said } => write_fields(words, &[names.node(node).0, readiness_code(said)]),
+        | Fact::NodeDeleted { node } => write_fields_after_tag(words, &[names.node(node).0]),
+        Fact::NodeRegistered { node, version: its } => {
+            write_fields_after_tag(words, &[names.node(node).0, encode_version(its)])
+        }
+        Fact::NodeReadyIs { node, ready: said } => {
+            write_fields_after_tag(words, &[names.node(node).0, encode_node_readiness(said)])
+        }
         Fact::NodeCordoned { node, unschedulable } => {
-            write_fields(words, &[names.node(node).0, u64::from(unschedulable)])
+            write_fields_after_tag(words, &[names.node(node).0, u64::from(unschedulable)])
         }
         Fact::LaunchRefused { pool, slot, why } => {
-            write_fields(words, &[optional_pool_code(pool, names), u64::from(slot), why as u64])
+            write_fields_after_tag(words, &[encode_optional_pool(pool, names), u64::from(slot), why as u64])
         }
         _ => 1,
     }
@@ -301,13 +318,15 @@ fn encode_node_event(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> u
 fn encode_upgrade_or_rollout_event(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
     match *fact {
         Fact::StepBegan { actor, unit: of, phase } | Fact::StepEnded { actor, unit: of, phase } => {
-            write_fields(words, &[actor.index() as u64, upgrade_target_code(of, names), phase as u64])
+            write_fields_after_tag(words, &[actor.index() as u64, encode_upgrade_target(of, names), phase as u64])
         }
-        Fact::PlanEnded { actor, completed } => write_fields(words, &[actor.index() as u64, u64::from(completed)]),
-        Fact::RolloutStalled { app } => write_fields(words, &[names.app(app).0]),
-        Fact::AppScaled { app, replicas } => write_fields(words, &[names.app(app).0, u64::from(replicas)]),
+        Fact::PlanEnded { actor, completed } => {
+            write_fields_after_tag(words, &[actor.index() as u64, u64::from(completed)])
+        }
+        Fact::RolloutStalled { app } => write_fields_after_tag(words, &[names.app(app).0]),
+        Fact::AppScaled { app, replicas } => write_fields_after_tag(words, &[names.app(app).0, u64::from(replicas)]),
         Fact::RolloutIs { app, stage, percent } => {
-            write_fields(words, &[names.app(app).0, stage as u64, u64::from(percent)])
+            write_fields_after_tag(words, &[names.app(app).0, stage as u64, u64::from(percent)])
         }
         _ => 1,
     }
@@ -315,19 +334,19 @@ fn encode_upgrade_or_rollout_event(fact: &Fact, names: &impl Named, words: &mut 
 
 /// Encodes the fields of an event about lost or at-risk requests. Returns the number of words used, including the tag.
 fn encode_request_loss_event(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
-    let whose = |group, pod, loss| (names.group(group).0, optional_pod_code(pod, names), loss as u64);
+    let whose = |group, pod, loss| (names.group(group).0, encode_optional_pod(pod, names), loss as u64);
     match *fact {
         Fact::RequestsLost { group, pod, loss, count, since } => {
             let (group, pod, loss) = whose(group, pod, loss);
-            write_fields(words, &[group, pod, loss, count, since.nanos()])
+            write_fields_after_tag(words, &[group, pod, loss, count, since.nanos()])
         }
         Fact::Exposed { group, pod, loss, lasting } => {
             let (group, pod, loss) = whose(group, pod, loss);
-            write_fields(words, &[group, pod, loss, lasting.as_nanos()])
+            write_fields_after_tag(words, &[group, pod, loss, lasting.as_nanos()])
         }
         Fact::ExposureBegan { group, pod, loss } | Fact::ExposureEnded { group, pod, loss } => {
             let (group, pod, loss) = whose(group, pod, loss);
-            write_fields(words, &[group, pod, loss])
+            write_fields_after_tag(words, &[group, pod, loss])
         }
         _ => 1,
     }
@@ -338,10 +357,14 @@ fn encode_request_loss_event(fact: &Fact, names: &impl Named, words: &mut [u64; 
 fn encode_replicated_app_event(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
     match *fact {
         Fact::AppQuorumIs { app, up, needed, lagging } => {
-            write_fields(words, &[names.app(app).0, u64::from(up), u64::from(needed), u64::from(lagging)])
+            write_fields_after_tag(words, &[names.app(app).0, u64::from(up), u64::from(needed), u64::from(lagging)])
         }
-        Fact::AppLeaderIs { app, leader } => write_fields(words, &[names.app(app).0, optional_pod_code(leader, names)]),
-        Fact::EvictionDenied { pod, webhook } => write_fields(words, &[names.pod(pod).0, webhook.index() as u64]),
+        Fact::AppLeaderIs { app, leader } => {
+            write_fields_after_tag(words, &[names.app(app).0, encode_optional_pod(leader, names)])
+        }
+        Fact::EvictionDenied { pod, webhook } => {
+            write_fields_after_tag(words, &[names.pod(pod).0, webhook.index() as u64])
+        }
         _ => 1,
     }
 }
@@ -364,12 +387,14 @@ fn encode_event(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize 
         | Fact::PodGone { pod }
         | Fact::PodInSync { pod }
         | Fact::OperatorDeletes { pod }
-        | Fact::Evicted { pod } => write_fields(words, &[names.pod(pod).0]),
-        Fact::PodPreempted { pod, by } => write_fields(words, &[names.pod(pod).0, names.pod(by).0]),
-        Fact::PodBound { pod, node } => write_fields(words, &[names.pod(pod).0, names.node(node).0]),
-        Fact::PodReady { pod, ready } => write_fields(words, &[names.pod(pod).0, u64::from(ready)]),
-        Fact::EndpointSet { pod, endpoint } => write_fields(words, &[names.pod(pod).0, endpoint_code(endpoint)]),
-        Fact::RulesProgrammed { node, app } => write_fields(words, &[names.node(node).0, names.app(app).0]),
+        | Fact::Evicted { pod } => write_fields_after_tag(words, &[names.pod(pod).0]),
+        Fact::PodPreempted { pod, by } => write_fields_after_tag(words, &[names.pod(pod).0, names.pod(by).0]),
+        Fact::PodBound { pod, node } => write_fields_after_tag(words, &[names.pod(pod).0, names.node(node).0]),
+        Fact::PodReady { pod, ready } => write_fields_after_tag(words, &[names.pod(pod).0, u64::from(ready)]),
+        Fact::EndpointSet { pod, endpoint } => {
+            write_fields_after_tag(words, &[names.pod(pod).0, encode_endpoint(endpoint)])
+        }
+        Fact::RulesProgrammed { node, app } => write_fields_after_tag(words, &[names.node(node).0, names.app(app).0]),
         Fact::MachineLaunched { .. }
         | Fact::MachineStopping { .. }
         | Fact::MachineOff { .. }
@@ -379,10 +404,14 @@ fn encode_event(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize 
         | Fact::NodeReadyIs { .. }
         | Fact::NodeCordoned { .. }
         | Fact::NodeDeleted { .. } => encode_node_event(fact, names, words),
-        Fact::EvictionRefused { pod, error: why } => write_fields(words, &[names.pod(pod).0, error_code(why)]),
-        Fact::MemberStarted { member } | Fact::MemberStopped { member } => write_fields(words, &[member_code(member)]),
-        Fact::MemberLeads { member, term } => write_fields(words, &[member_code(member), term]),
-        Fact::MemberYields { member, term } => write_fields(words, &[member_code(member), term]),
+        Fact::EvictionRefused { pod, error: why } => {
+            write_fields_after_tag(words, &[names.pod(pod).0, encode_api_error(why)])
+        }
+        Fact::MemberStarted { member } | Fact::MemberStopped { member } => {
+            write_fields_after_tag(words, &[encode_etcd_member(member)])
+        }
+        Fact::MemberLeads { member, term } => write_fields_after_tag(words, &[encode_etcd_member(member), term]),
+        Fact::MemberYields { member, term } => write_fields_after_tag(words, &[encode_etcd_member(member), term]),
         Fact::SnapshotTaken
         | Fact::QuorumIs { .. }
         | Fact::Restored { .. }
@@ -413,7 +442,9 @@ fn encode_event(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize 
         Fact::AppQuorumIs { .. } | Fact::AppLeaderIs { .. } | Fact::EvictionDenied { .. } => {
             encode_replicated_app_event(fact, names, words)
         }
-        Fact::RouterFollows { pod, app } => write_fields(words, &[names.pod(pod).0, names.app(app).0]),
-        Fact::FaultStruck { fault } | Fact::FaultRepaired { fault } => write_fields(words, &[fault.index() as u64]),
+        Fact::RouterFollows { pod, app } => write_fields_after_tag(words, &[names.pod(pod).0, names.app(app).0]),
+        Fact::FaultStruck { fault } | Fact::FaultRepaired { fault } => {
+            write_fields_after_tag(words, &[fault.index() as u64])
+        }
     }
 }

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use super::applications::ReplicatedAppHistories;
 use super::covered::Covered;
-use super::handovers::ControlPlaneFailovers;
+use super::failovers::ControlPlaneFailovers;
 use super::identities::Identities;
 use super::probed::Probed;
-use super::removals::RemovalAttribution;
+use super::removals::PodRemovalAttribution;
 use super::{Heard, Lasting};
 use crate::base::vec_growth::push_growing_in_large_steps;
 use crate::base::{IdVec, Time};
@@ -48,7 +48,8 @@ pub struct Demand {
     pub apps: Vec<AppId>,
     /// The required number of healthy pods, used if `rule` is `None`.
     pub healthy: u32,
-    /// Set if any of the workloads can be scaled. The requirement is then computed from the current replica count.
+    /// The PodDisruptionBudget's rule, set if any of its workloads can be scaled. The required number of healthy pods
+    /// is then computed from the current replica count.
     pub rule: Option<BudgetRule>,
 }
 
@@ -107,13 +108,13 @@ pub struct AppPods {
     /// The most recent time that a pod stopped being healthy.
     pub fell: Option<First>,
     /// The highest number of healthy pods since the upgrade last made progress.
-    healthy_best: u32,
+    max_healthy_since_progress: u32,
     /// Pods created since the run began.
     pub created: u64,
     /// The most times that any one replica was replaced.
     pub moves_max: u64,
-    /// Replacement counts of deleted pods that have no replacement yet, oldest first.
-    leaving: VecDeque<u32>,
+    /// For each deleted pod that has no replacement yet, how many times its replica had been replaced. Oldest first.
+    pending_replacement_counts: VecDeque<u32>,
 }
 
 /// All statistics collected over a run.
@@ -160,19 +161,19 @@ pub struct Figures {
     /// The last time that a pod became Ready.
     pub last_ready: Time,
     /// The quorum and leadership of replicated applications.
-    pub(crate) applications: ReplicatedAppHistories,
+    pub(crate) replicated_apps: ReplicatedAppHistories,
     /// Leader failovers and API reconnections.
-    pub(crate) handovers: ControlPlaneFailovers,
+    pub(crate) failovers: ControlPlaneFailovers,
     /// Injected faults and the pod failures that followed them.
-    pub(crate) removals: RemovalAttribution,
-    /// For each pod, how many times its replica was replaced before it.
-    depth: IdVec<PodId, u16>,
+    pub(crate) pod_removals: PodRemovalAttribution,
+    /// For each pod, the number of earlier pods that its replica has had during the run.
+    replacement_counts: IdVec<PodId, u16>,
     /// Workloads whose number of healthy pods has changed since the upgrade last made progress.
-    changed: Vec<AppId>,
+    apps_with_health_change: Vec<AppId>,
     /// The steps in progress, each with its index in `steps`.
-    open: Vec<(Unit, usize)>,
+    steps_in_progress: Vec<(Unit, usize)>,
     /// For each workload, the indices of the PodDisruptionBudget requirements that apply to it. Built lazily.
-    demands_on: Option<Arc<IdVec<AppId, Vec<usize>>>>,
+    pdb_requirements_by_app: Option<Arc<IdVec<AppId, Vec<usize>>>>,
 }
 
 impl Quorum {
@@ -187,14 +188,19 @@ impl Quorum {
 impl Figures {
     /// Returns the upgrade phases in progress, ordered by start time.
     pub(crate) fn upgrade_steps_in_progress(&self) -> impl Iterator<Item = &StepSpan> {
-        self.open.iter().map(|(_, place)| &self.steps[*place])
+        self.steps_in_progress.iter().map(|(_, place)| &self.steps[*place])
     }
 
     /// Creates the statistics of a healthy cluster with `voters` etcd members, a leader in `term` and all `replicas`
     /// ready.
     pub fn new(voters: u32, term: u64, replicas: impl Iterator<Item = u32>) -> Figures {
         let margin = i64::from(voters) - i64::from(voters / 2 + 1);
-        let app = |healthy| AppPods { healthy, healthy_min: healthy, healthy_best: healthy, ..AppPods::default() };
+        let app = |healthy| AppPods {
+            healthy,
+            healthy_min: healthy,
+            max_healthy_since_progress: healthy,
+            ..AppPods::default()
+        };
         Figures {
             quorum: Quorum {
                 broken: Lasting::default(),
@@ -225,21 +231,23 @@ impl Figures {
             probed: Probed::default(),
             last_progress: Time::ZERO,
             last_ready: Time::ZERO,
-            applications: ReplicatedAppHistories::default(),
-            handovers: ControlPlaneFailovers::default(),
-            removals: RemovalAttribution::default(),
-            depth: IdVec::new(),
-            changed: Vec::new(),
-            open: Vec::new(),
-            demands_on: None,
+            replicated_apps: ReplicatedAppHistories::default(),
+            failovers: ControlPlaneFailovers::default(),
+            pod_removals: PodRemovalAttribution::default(),
+            replacement_counts: IdVec::new(),
+            apps_with_health_change: Vec::new(),
+            steps_in_progress: Vec::new(),
+            pdb_requirements_by_app: None,
         }
     }
 
     fn on_step_ended(&mut self, actor: ActorId, unit: Unit, phase: StepPhase, now: Time) {
         self.record_upgrade_progress(now);
         let same = |step: &StepSpan| step.actor == actor && step.phase == phase;
-        if let Some(last) = self.open.iter().rposition(|(of, place)| *of == unit && same(&self.steps[*place])) {
-            let (_, place) = self.open.remove(last);
+        if let Some(last) =
+            self.steps_in_progress.iter().rposition(|(of, place)| *of == unit && same(&self.steps[*place]))
+        {
+            let (_, place) = self.steps_in_progress.remove(last);
             self.steps[place].end = Some(now);
         }
     }
@@ -270,7 +278,7 @@ impl Figures {
             Fact::PodGone { pod } => self.on_pod_removed(pod, store, demands, first),
             Fact::StepBegan { actor, unit, phase } => {
                 self.record_upgrade_progress(heard.at);
-                self.open.push((unit, self.steps.len()));
+                self.steps_in_progress.push((unit, self.steps.len()));
                 push_growing_in_large_steps(
                     &mut self.steps,
                     StepSpan { actor, unit, phase, start: heard.at, end: None },
@@ -297,19 +305,19 @@ impl Figures {
                 *known = known.or(Some(first));
             }
             Fact::Evicted { .. } => {
-                self.removals.record_eviction(first);
+                self.pod_removals.record_eviction(first);
                 self.record_upgrade_progress(heard.at);
             }
             Fact::PlanEnded { .. } => self.record_upgrade_progress(heard.at),
             Fact::AppQuorumIs { .. } | Fact::AppLeaderIs { .. } => {
-                self.applications.record_quorum_or_leader_event(heard)
+                self.replicated_apps.record_quorum_or_leader_event(heard)
             }
             Fact::OperatorDeletes { .. } => {
-                self.removals.operator_deletion = Some(heard.event);
+                self.pod_removals.last_operator_deletion_event = Some(heard.event);
                 self.record_upgrade_progress(heard.at);
             }
-            Fact::FaultStruck { fault } => self.removals.injections.push((fault, first)),
-            fact => self.handovers.observe(fact, heard.at),
+            Fact::FaultStruck { fault } => self.pod_removals.injections.push((fault, first)),
+            fact => self.failovers.observe(fact, heard.at),
         }
     }
 
@@ -317,13 +325,13 @@ impl Figures {
         if pod.deleting.is_none() {
             self.adjust_healthy_count(pod.app, ready, occurrence);
             if !ready {
-                self.removals.record_failure(pod.app, occurrence.at);
+                self.pod_removals.record_failure(pod.app, occurrence.at);
             }
         }
         self.last_ready = if ready { occurrence.at } else { self.last_ready };
         let app = &mut self.apps[pod.app];
-        if ready && app.healthy > app.healthy_best {
-            app.healthy_best = app.healthy;
+        if ready && app.healthy > app.max_healthy_since_progress {
+            app.max_healthy_since_progress = app.healthy;
             self.last_progress = occurrence.at;
         }
     }
@@ -331,8 +339,8 @@ impl Figures {
     /// Records upgrade progress and resets each workload's high-water mark of healthy pods.
     fn record_upgrade_progress(&mut self, now: Time) {
         self.last_progress = now;
-        for app in self.changed.drain(..) {
-            self.apps[app].healthy_best = self.apps[app].healthy;
+        for app in self.apps_with_health_change.drain(..) {
+            self.apps[app].max_healthy_since_progress = self.apps[app].healthy;
         }
     }
 
@@ -357,8 +365,8 @@ impl Figures {
     }
 
     fn adjust_healthy_count(&mut self, app: AppId, increment: bool, occurrence: First) {
-        if let Err(place) = self.changed.binary_search(&app) {
-            self.changed.insert(place, app);
+        if let Err(place) = self.apps_with_health_change.binary_search(&app) {
+            self.apps_with_health_change.insert(place, app);
         }
         let app = &mut self.apps[app];
         app.healthy = if increment { app.healthy + 1 } else { app.healthy.saturating_sub(1) };
@@ -369,15 +377,15 @@ impl Figures {
     fn on_pod_created(&mut self, pod: PodId, store: &Store) {
         let app = &mut self.apps[store.pods().app(pod)];
         app.created += 1;
-        let moves = app.leaving.pop_front().map_or(0, |moves| moves + 1);
+        let moves = app.pending_replacement_counts.pop_front().map_or(0, |moves| moves + 1);
         app.moves_max = app.moves_max.max(u64::from(moves));
-        *self.depth.entry(pod, 0) = u16::try_from(moves).unwrap_or(u16::MAX);
+        *self.replacement_counts.entry(pod, 0) = u16::try_from(moves).unwrap_or(u16::MAX);
     }
 
     fn on_pod_terminating(&mut self, pod: PodId, store: &Store, demands: &[Demand], occurrence: First) {
         let object = store.pods().now(pod);
-        let moves = self.depth.get(pod).copied().map_or(0, u32::from);
-        self.apps[object.app].leaving.push_back(moves);
+        let moves = self.replacement_counts.get(pod).copied().map_or(0, u32::from);
+        self.apps[object.app].pending_replacement_counts.push_back(moves);
         if object.ready {
             self.adjust_healthy_count(object.app, false, occurrence);
             self.check_pdbs_after_delete(object, store, demands, occurrence);
@@ -388,17 +396,19 @@ impl Figures {
     fn check_pdbs_after_delete(&mut self, pod: PodObject, store: &Store, demands: &[Demand], occurrence: First) {
         let app = pod.app;
         // An operator checks for itself that it may restart a pod, often behind a PDB that allows no eviction.
-        if self.removals.operator_deletion == Some(occurrence.event) {
+        if self.pod_removals.last_operator_deletion_event == Some(occurrence.event) {
             return;
         }
-        if self.removals.is_caused_by_fault(pod, store, occurrence) {
-            return self.removals.record_failure(app, occurrence.at);
+        if self.pod_removals.is_caused_by_fault(pod, store, occurrence) {
+            return self.pod_removals.record_failure(app, occurrence.at);
         }
         let healthy = |apps: &[AppId]| {
             apps.iter().map(|app| self.apps[*app].healthy).sum::<u32>()
-                + self.removals.pod_failures_racing_eviction(apps, occurrence)
+                + self.pod_removals.pod_failures_racing_eviction(apps, occurrence)
         };
-        let all = self.demands_on.get_or_insert_with(|| Arc::new(pdb_indices_by_workload(self.apps.len(), demands)));
+        let all = self
+            .pdb_requirements_by_app
+            .get_or_insert_with(|| Arc::new(pdb_indices_by_workload(self.apps.len(), demands)));
         let mut concerned = all[app].iter().map(|place| &demands[*place]);
         if concerned.any(|demand| healthy(&demand.apps) < demand.required_healthy_pods(store)) {
             self.budget.0 += 1;
@@ -410,8 +420,8 @@ impl Figures {
     fn on_pod_removed(&mut self, pod: PodId, store: &Store, demands: &[Demand], occurrence: First) {
         let object = store.pods().now(pod);
         if object.deleting.is_none() {
-            let moves = self.depth.get(pod).copied().map_or(0, u32::from);
-            self.apps[object.app].leaving.push_back(moves);
+            let moves = self.replacement_counts.get(pod).copied().map_or(0, u32::from);
+            self.apps[object.app].pending_replacement_counts.push_back(moves);
             if let Some(old) = store.pods().before(pod).filter(|old| old.ready) {
                 self.adjust_healthy_count(object.app, false, occurrence);
                 // A force deletion is checked against PodDisruptionBudgets, but garbage collection after node deletion

@@ -21,23 +21,23 @@ pub(crate) enum FailureSymptom {
     /// The Service has no ready endpoint.
     NoEndpoints,
     /// The load balancer has no healthy target.
-    NoTargets,
+    NoHealthyTargets,
     /// New requests reach a deleted pod that has stopped serving.
-    Stopped,
+    DeletedPodStopped,
     /// A deleted pod closes connections that are in use.
-    Cut,
+    ConnectionsClosed,
     /// Requests reach a pod that does not listen yet.
-    Starting,
+    PodNotListening,
     /// Requests reach a pod that has stopped without being deleted.
-    Failed,
+    PodFailed,
     /// Requests fail at a node or load balancer, before they reach a pod.
-    InTransit,
+    NodeOrLoadBalancer,
     Overload,
     Dns,
     /// Conntrack entries send DNS queries to a pod that has exited.
     StaleDnsConntrack,
     /// Clients use pod addresses from an earlier DNS lookup.
-    CachedAddresses,
+    StaleDnsCache,
     ServerError,
 }
 
@@ -47,8 +47,8 @@ pub(crate) enum StartupStage {
     Creation,
     Scheduling,
     /// Mounting volumes and pulling the image.
-    Preparation,
-    StartUp,
+    VolumesAndImage,
+    ProcessStartup,
     Readiness,
 }
 
@@ -56,24 +56,24 @@ pub(crate) enum StartupStage {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Downtime {
     /// The trace event with which the last pod stopped being Ready or began terminating.
-    pub(crate) began: Heard,
-    pub(crate) length: Span,
+    pub(crate) start_event: Heard,
+    pub(crate) duration: Span,
     /// The trace events that completed each start-up stage of the pod that ended the downtime. Empty if no pod ended
     /// it.
-    pub(crate) recovery: Vec<(StartupStage, Heard)>,
+    pub(crate) recovery_stages: Vec<(StartupStage, Heard)>,
 }
 
 impl Downtime {
     /// Whether the pod that ended the downtime was running throughout, and had only been marked as not Ready.
     pub(crate) fn had_running_pod(&self) -> bool {
-        let began_unready = matches!(self.began.fact, Fact::PodReady { .. });
-        began_unready && matches!(self.recovery[..], [(StartupStage::Readiness, _)])
+        let began_unready = matches!(self.start_event.fact, Fact::PodReady { .. });
+        began_unready && matches!(self.recovery_stages[..], [(StartupStage::Readiness, _)])
     }
 
     /// The stage that took longest, with its duration.
     pub(crate) fn slowest_stage(&self) -> Option<(StartupStage, Span)> {
-        let starts = std::iter::once(self.began.at).chain(self.recovery.iter().map(|(_, end)| end.at));
-        let waits = self.recovery.iter().zip(starts).map(|((stage, end), start)| (*stage, end.at.since(start)));
+        let starts = std::iter::once(self.start_event.at).chain(self.recovery_stages.iter().map(|(_, end)| end.at));
+        let waits = self.recovery_stages.iter().zip(starts).map(|((stage, end), start)| (*stage, end.at.since(start)));
         waits.max_by_key(|(_, wait)| *wait)
     }
 }
@@ -84,7 +84,7 @@ pub(crate) struct AffectedRequests {
     pub(crate) at_risk: Covered,
     pub(crate) lost: u64,
     /// The first trace event that shows this kind of request failure.
-    pub(crate) first: Heard,
+    pub(crate) first_event: Heard,
 }
 
 /// What went wrong with one workload.
@@ -92,19 +92,27 @@ pub(crate) struct AffectedRequests {
 pub(crate) struct WorkloadImpact {
     pub(crate) symptoms: BTreeMap<FailureSymptom, AffectedRequests>,
     /// The client groups whose requests were at risk.
-    pub(crate) groups: BTreeSet<GroupId>,
+    pub(crate) client_groups: BTreeSet<GroupId>,
     /// The first deletion that violated one of the workload's PodDisruptionBudgets.
     pub(crate) pdb_violation: Option<Heard>,
     longest_downtime: Option<Downtime>,
     /// The current downtime. Its `recovery` lists the start-up stages of all pods so far.
-    down: Option<Downtime>,
+    current_downtime: Option<Downtime>,
 }
 
 impl WorkloadImpact {
     /// The longest period without a Ready pod, including one that still lasts at `now`.
     pub(crate) fn longest_downtime(&self, now: Time) -> Option<Downtime> {
-        let open = |down: &Downtime| Downtime { began: down.began, length: now.since(down.began.at), recovery: vec![] };
-        self.longest_downtime.clone().into_iter().chain(self.down.as_ref().map(open)).max_by_key(|down| down.length)
+        let open = |down: &Downtime| Downtime {
+            start_event: down.start_event,
+            duration: now.since(down.start_event.at),
+            recovery_stages: vec![],
+        };
+        self.longest_downtime
+            .clone()
+            .into_iter()
+            .chain(self.current_downtime.as_ref().map(open))
+            .max_by_key(|down| down.duration)
     }
 }
 
@@ -116,10 +124,10 @@ type RequestFailureKey = (GroupId, Option<PodId>, Loss);
 pub(crate) struct ImpactTracker {
     pub(crate) workloads: BTreeMap<AppId, WorkloadImpact>,
     /// The pods whose eviction was refused and that have not been deleted since, each with the first refusal.
-    pub(crate) refused: BTreeMap<PodId, Heard>,
+    pub(crate) refused_evictions: BTreeMap<PodId, Heard>,
     /// The workload and symptom that each way of losing requests was attributed to when it arose. Lost requests are
     /// reported later, when the pod may have changed.
-    risks: BTreeMap<RequestFailureKey, (AppId, FailureSymptom)>,
+    attributed_failures: BTreeMap<RequestFailureKey, (AppId, FailureSymptom)>,
     /// Whether a pod's process is running but not listening yet.
     is_starting: IdVec<PodId, bool>,
     pdb_violations: u64,
@@ -130,18 +138,17 @@ pub(crate) struct ImpactTracker {
 pub(crate) struct RunState<'a> {
     pub(crate) spec: &'a Spec,
     pub(crate) store: &'a Store,
-    pub(crate) figures: &'a Figures,
+    pub(crate) statistics: &'a Figures,
 }
 
 impl ImpactTracker {
-    /// Processes a trace event.
     pub(crate) fn observe(&mut self, trace_event: &Heard, state: RunState<'_>) {
         match trace_event.fact {
             Fact::ExposureBegan { group, pod, loss } => {
-                self.risks.remove(&(group, pod, loss));
+                self.attributed_failures.remove(&(group, pod, loss));
                 self.affected_requests_mut((group, pod, loss), trace_event, state).at_risk.begin(trace_event.at);
             }
-            Fact::ExposureEnded { group, pod, loss } if self.risks.contains_key(&(group, pod, loss)) => {
+            Fact::ExposureEnded { group, pod, loss } if self.attributed_failures.contains_key(&(group, pod, loss)) => {
                 let at_risk = &mut self.affected_requests_mut((group, pod, loss), trace_event, state).at_risk;
                 if at_risk.is_open() {
                     at_risk.end(trace_event.at);
@@ -156,14 +163,14 @@ impl ImpactTracker {
                 self.affected_requests_mut((group, pod, loss), trace_event, state).lost += count;
             }
             Fact::EvictionRefused { pod, .. } => {
-                self.refused.entry(pod).or_insert(*trace_event);
+                self.refused_evictions.entry(pod).or_insert(*trace_event);
             }
             Fact::PodDeleting { pod } | Fact::PodGone { pod } => {
-                self.refused.remove(&pod);
-                self.record_pdb_breach_or_downtime(state.store.pods().app(pod), trace_event, state.figures);
+                self.refused_evictions.remove(&pod);
+                self.record_pdb_breach_or_downtime(state.store.pods().app(pod), trace_event, state.statistics);
             }
             Fact::PodReady { pod, ready: false } => {
-                self.record_pdb_breach_or_downtime(state.store.pods().app(pod), trace_event, state.figures);
+                self.record_pdb_breach_or_downtime(state.store.pods().app(pod), trace_event, state.statistics);
             }
             Fact::PodExited { pod } => *self.is_starting.entry(pod, false) = false,
             fact => {
@@ -180,15 +187,18 @@ impl ImpactTracker {
         trace_event: &Heard,
         state: RunState<'_>,
     ) -> &mut AffectedRequests {
-        let (app, symptom) =
-            self.risks.get(&failure_path).copied().unwrap_or_else(|| self.attribute_to_workload(failure_path, state));
-        self.risks.insert(failure_path, (app, symptom));
+        let (app, symptom) = self
+            .attributed_failures
+            .get(&failure_path)
+            .copied()
+            .unwrap_or_else(|| self.attribute_to_workload(failure_path, state));
+        self.attributed_failures.insert(failure_path, (app, symptom));
         let harm = self.workloads.entry(app).or_default();
-        harm.groups.insert(failure_path.0);
+        harm.client_groups.insert(failure_path.0);
         harm.symptoms.entry(symptom).or_insert_with(|| AffectedRequests {
             at_risk: Covered::default(),
             lost: 0,
-            first: *trace_event,
+            first_event: *trace_event,
         })
     }
 
@@ -198,36 +208,39 @@ impl ImpactTracker {
         let entry = clients.via.unwrap_or(clients.app);
         let owner = pod.map(|pod| state.store.pods().app(pod));
         let network = &state.store.layout().network;
-        let is_cached = network.address_cache(group).is_some() && state.figures.apps[entry].healthy > 0;
+        let is_cached = network.address_cache(group).is_some() && state.statistics.apps[entry].healthy > 0;
         let symptom = match (loss, pod) {
-            (Loss::NoEndpoint, _) if is_cached => FailureSymptom::CachedAddresses,
+            (Loss::NoEndpoint, _) if is_cached => FailureSymptom::StaleDnsCache,
             (Loss::Refused | Loss::BlackHole, Some(pod)) if is_cached && !state.store.pods().now(pod).is_live() => {
-                FailureSymptom::CachedAddresses
+                FailureSymptom::StaleDnsCache
             }
             (Loss::NoEndpoint, _) => {
-                // If the entry workload and the backend each have Ready pods, a proxy or a node does not know of those
-                // pods.
-                let down = [entry, clients.app].into_iter().find(|app| state.figures.apps[*app].healthy == 0);
-                return down.map_or((entry, FailureSymptom::InTransit), |app| (app, FailureSymptom::NoEndpoints));
+                // If the entry workload (such as an ingress controller) and the backend both have Ready pods, then a
+                // proxy or a node has stale endpoints.
+                let down = [entry, clients.app].into_iter().find(|app| state.statistics.apps[*app].healthy == 0);
+                return down
+                    .map_or((entry, FailureSymptom::NodeOrLoadBalancer), |app| (app, FailureSymptom::NoEndpoints));
             }
             (Loss::Dns, Some(_)) => FailureSymptom::StaleDnsConntrack,
             (Loss::Dns, None) => {
-                let Some(&dns) = network.dns.first() else { return (clients.app, FailureSymptom::Dns) };
-                let is_down = state.figures.apps[dns].healthy == 0;
+                let Some(&dns) = network.dns_apps.first() else { return (clients.app, FailureSymptom::Dns) };
+                let is_down = state.statistics.apps[dns].healthy == 0;
                 return (dns, if is_down { FailureSymptom::NoEndpoints } else { FailureSymptom::Dns });
             }
             (Loss::Overload, _) => return (owner.unwrap_or(clients.app), FailureSymptom::Overload),
             (Loss::ServerError, _) => return (owner.unwrap_or(clients.app), FailureSymptom::ServerError),
-            (Loss::NoTarget, _) => FailureSymptom::NoTargets,
-            (Loss::Refused | Loss::Reset | Loss::BlackHole | Loss::StreamDropped, None) => FailureSymptom::InTransit,
-            (Loss::Refused, Some(pod)) if self.is_starting.get(pod) == Some(&true) => FailureSymptom::Starting,
+            (Loss::NoTarget, _) => FailureSymptom::NoHealthyTargets,
+            (Loss::Refused | Loss::Reset | Loss::BlackHole | Loss::StreamDropped, None) => {
+                FailureSymptom::NodeOrLoadBalancer
+            }
+            (Loss::Refused, Some(pod)) if self.is_starting.get(pod) == Some(&true) => FailureSymptom::PodNotListening,
             (Loss::Refused | Loss::Reset | Loss::BlackHole | Loss::StreamDropped, Some(pod))
                 if state.store.pods().now(pod).is_live() =>
             {
-                FailureSymptom::Failed
+                FailureSymptom::PodFailed
             }
-            (Loss::Refused | Loss::BlackHole, Some(_)) => FailureSymptom::Stopped,
-            (Loss::Reset | Loss::StreamDropped, Some(_)) => FailureSymptom::Cut,
+            (Loss::Refused | Loss::BlackHole, Some(_)) => FailureSymptom::DeletedPodStopped,
+            (Loss::Reset | Loss::StreamDropped, Some(_)) => FailureSymptom::ConnectionsClosed,
         };
         (owner.unwrap_or(entry), symptom)
     }
@@ -239,22 +252,26 @@ impl ImpactTracker {
         }
         let pods = &figures.apps[app];
         if pods.healthy == 0 && pods.fell.is_some_and(|fell| fell.event == trace_event.event) {
-            let down = &mut self.workloads.entry(app).or_default().down;
-            down.get_or_insert(Downtime { began: *trace_event, length: Span::ZERO, recovery: Vec::new() });
+            let down = &mut self.workloads.entry(app).or_default().current_downtime;
+            down.get_or_insert(Downtime {
+                start_event: *trace_event,
+                duration: Span::ZERO,
+                recovery_stages: Vec::new(),
+            });
         }
     }
 
     fn note_startup_stage(&mut self, pod: PodId, stage: StartupStage, trace_event: &Heard, state: RunState<'_>) {
-        if matches!(stage, StartupStage::Preparation | StartupStage::StartUp) {
-            *self.is_starting.entry(pod, false) = stage == StartupStage::Preparation;
+        if matches!(stage, StartupStage::VolumesAndImage | StartupStage::ProcessStartup) {
+            *self.is_starting.entry(pod, false) = stage == StartupStage::VolumesAndImage;
         }
         let app = state.store.pods().app(pod);
         let Some(harm) = self.workloads.get_mut(&app) else { return };
-        harm.down.iter_mut().for_each(|down| down.recovery.push((stage, *trace_event)));
-        let Some(mut down) = harm.down.take_if(|_| state.figures.apps[app].healthy > 0) else { return };
-        down.length = trace_event.at.since(down.began.at);
-        down.recovery.retain(|(_, step)| completed_startup_stage(step.fact).is_some_and(|(of, _)| of == pod));
-        if harm.longest_downtime.as_ref().is_none_or(|longest| longest.length < down.length) {
+        harm.current_downtime.iter_mut().for_each(|down| down.recovery_stages.push((stage, *trace_event)));
+        let Some(mut down) = harm.current_downtime.take_if(|_| state.statistics.apps[app].healthy > 0) else { return };
+        down.duration = trace_event.at.since(down.start_event.at);
+        down.recovery_stages.retain(|(_, step)| completed_startup_stage(step.fact).is_some_and(|(of, _)| of == pod));
+        if harm.longest_downtime.as_ref().is_none_or(|longest| longest.duration < down.duration) {
             harm.longest_downtime = Some(down);
         }
     }
@@ -264,8 +281,8 @@ fn completed_startup_stage(fact: Fact) -> Option<(PodId, StartupStage)> {
     match fact {
         Fact::PodCreated { pod } => Some((pod, StartupStage::Creation)),
         Fact::PodBound { pod, .. } => Some((pod, StartupStage::Scheduling)),
-        Fact::PodStarted { pod } | Fact::PodRestarted { pod } => Some((pod, StartupStage::Preparation)),
-        Fact::PodListens { pod } => Some((pod, StartupStage::StartUp)),
+        Fact::PodStarted { pod } | Fact::PodRestarted { pod } => Some((pod, StartupStage::VolumesAndImage)),
+        Fact::PodListens { pod } => Some((pod, StartupStage::ProcessStartup)),
         Fact::PodReady { pod, ready: true } => Some((pod, StartupStage::Readiness)),
         // No other trace event, including any added later, is a step of a pod's start.
         _ => None,

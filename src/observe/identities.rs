@@ -13,9 +13,9 @@ use crate::world::store::Store;
 /// Tracks the running processes of each StatefulSet identity and records duplicates.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Identities {
-    /// The running StatefulSet pods as `(workload, ordinal, pod)`. Empty, with `any` false, if there is no StatefulSet.
-    running: Vec<(AppId, u32, PodId)>,
-    any: bool,
+    /// The running StatefulSet pods as `(workload, ordinal, pod)`.
+    running_pods: Vec<(AppId, u32, PodId)>,
+    has_stateful_sets: bool,
     /// The first identity that ran twice at once: its workload, its ordinal and the time.
     pub twice: Option<(AppId, u32, First)>,
     /// How many times a pod started while another with the same identity was running.
@@ -28,28 +28,33 @@ impl Identities {
         let stateful = spec.apps.entries().filter(|(_, app)| app.is_stateful());
         let pods = stateful.flat_map(|(app, _)| store.pods_of(app).iter().map(move |pod| (app, *pod)));
         let running: Vec<_> = pods.filter_map(|(app, pod)| Some((app, store.index_of(pod)?, pod))).collect();
-        Identities { any: spec.apps.iter().any(|app| app.is_stateful()), running, twice: None, times: 0 }
+        Identities {
+            has_stateful_sets: spec.apps.iter().any(|app| app.is_stateful()),
+            running_pods: running,
+            twice: None,
+            times: 0,
+        }
     }
 
     /// Updates the running pods from a trace event, and records any duplicate identity.
     pub fn hear(&mut self, heard: &Heard, store: &Store) {
-        if !self.any {
+        if !self.has_stateful_sets {
             return;
         }
         match heard.fact {
             Fact::PodStarted { pod } | Fact::PodRestarted { pod } => {
                 let Some(ordinal) = store.index_of(pod) else { return };
                 let app = store.pods().app(pod);
-                self.running.retain(|(.., other)| *other != pod);
-                if self.running.iter().any(|(of, other, _)| (*of, *other) == (app, ordinal)) {
+                self.running_pods.retain(|(.., other)| *other != pod);
+                if self.running_pods.iter().any(|(of, other, _)| (*of, *other) == (app, ordinal)) {
                     self.times += 1;
                     let first = First { at: heard.at, event: heard.event };
                     self.twice = self.twice.or(Some((app, ordinal, first)));
                 }
-                self.running.push((app, ordinal, pod));
+                self.running_pods.push((app, ordinal, pod));
             }
             Fact::PodExited { pod } | Fact::PodKilled { pod } | Fact::PodSilent { pod } => {
-                self.running.retain(|(.., other)| *other != pod);
+                self.running_pods.retain(|(.., other)| *other != pod);
             }
             _ => {}
         }

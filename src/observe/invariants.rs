@@ -33,7 +33,7 @@ pub enum Broken {
     /// A pod changed state after its Pod object had been removed.
     #[error("pod {pod:?} was reported as {what} after its Pod object had been removed")]
     Revenant {
-        /// The removed pod.
+        /// The pod whose state changed after its Pod object had been removed.
         pod: PodId,
         /// The state change that was reported, such as "bound" or "ready".
         what: &'static str,
@@ -41,7 +41,7 @@ pub enum Broken {
     /// A pod reached a lifecycle stage before its prerequisite.
     #[error("events out of order: pod {pod:?} was {effect} before it {cause}")]
     Cause {
-        /// The affected pod.
+        /// The pod whose lifecycle events were out of order.
         pod: PodId,
         /// The stage that the pod reached, such as "started".
         effect: &'static str,
@@ -67,7 +67,7 @@ pub enum Broken {
     /// A new node was already Ready when it registered.
     #[error("node {node:?} was already Ready when it registered")]
     Joined {
-        /// The node that registered.
+        /// The node that was already Ready when it registered.
         node: NodeId,
     },
     /// A client group's request outcomes do not add up to the number sent.
@@ -100,7 +100,7 @@ pub enum Broken {
     ZeroTimeLoop {
         /// The simulated time at which the loop occurred.
         at: Time,
-        /// The number of events that was exceeded.
+        /// The limit on events at one simulated time, which the loop exceeded.
         events: u64,
     },
 }
@@ -118,9 +118,9 @@ impl PodHistory {
     const CREATED: PodHistory = PodHistory(1);
     const BOUND: PodHistory = PodHistory(1 << 1);
     const STARTED: PodHistory = PodHistory(1 << 2);
-    const LISTENED: PodHistory = PodHistory(1 << 3);
+    const STARTED_LISTENING: PodHistory = PodHistory(1 << 3);
     const READY: PodHistory = PodHistory(1 << 4);
-    const GONE: PodHistory = PodHistory(1 << 5);
+    const OBJECT_REMOVED: PodHistory = PodHistory(1 << 5);
     /// The pod's container has exited and has not been restarted.
     const EXITED: PodHistory = PodHistory(1 << 6);
 
@@ -135,23 +135,23 @@ impl PodHistory {
 /// Runs the simulator's self-checks on the stream of trace events.
 #[derive(Clone, Debug, Default)]
 pub struct Invariants {
-    last: Time,
+    last_event_time: Time,
     pods: IdVec<PodId, PodHistory>,
     /// When each pod last received SIGTERM. An entry is dropped once the Pod object and its container are both gone.
     sigterms: BTreeMap<PodId, Time>,
     /// Instances launched in this run that have not yet registered as nodes.
-    launched: Vec<NodeId>,
+    unregistered_nodes: Vec<NodeId>,
     /// Lost requests reported in trace events, by client group.
-    lost: Vec<u64>,
+    lost_requests_by_group: Vec<u64>,
     /// For each workload, whether it has a readiness probe.
-    probed: Vec<bool>,
+    has_readiness_probe: Vec<bool>,
 }
 
 impl Invariants {
     /// Creates the self-checks for a run of this cluster.
     pub fn new(spec: &Spec) -> Invariants {
         let probed = spec.apps.iter().map(|app| app.readiness.is_some()).collect();
-        Invariants { probed, ..Invariants::default() }
+        Invariants { has_readiness_probe: probed, ..Invariants::default() }
     }
 
     /// Checks a trace event. `store` must be in the state left by the simulation step that emitted the event.
@@ -159,10 +159,10 @@ impl Invariants {
     /// # Errors
     /// Returns the self-check that failed.
     pub fn hear(&mut self, heard: &Heard, store: &Store) -> Result<(), Broken> {
-        if heard.at < self.last {
-            return Err(Broken::Time { from: self.last, to: heard.at });
+        if heard.at < self.last_event_time {
+            return Err(Broken::Time { from: self.last_event_time, to: heard.at });
         }
-        self.last = heard.at;
+        self.last_event_time = heard.at;
         match heard.fact {
             Fact::PodCreated { pod } => self.pod_history_mut(pod).add(PodHistory::CREATED),
             Fact::PodBound { pod, node } => {
@@ -180,7 +180,7 @@ impl Invariants {
             }
             Fact::PodListens { pod } => {
                 self.check_prerequisite(pod, PodHistory::STARTED, "listening", "was started")?;
-                self.pod_history_mut(pod).add(PodHistory::LISTENED);
+                self.pod_history_mut(pod).add(PodHistory::STARTED_LISTENING);
             }
             Fact::PodReady { pod, ready } => self.check_readiness(pod, ready, store)?,
             Fact::EndpointSet { pod, endpoint: Endpoint::Ready } => {
@@ -189,7 +189,7 @@ impl Invariants {
             Fact::PodDeleting { pod } => self.check_not_deleted(pod, "deleted")?,
             Fact::PodGone { pod } => {
                 self.check_not_deleted(pod, "removed")?;
-                self.pod_history_mut(pod).add(PodHistory::GONE);
+                self.pod_history_mut(pod).add(PodHistory::OBJECT_REMOVED);
                 self.forget_sigterm(pod);
             }
             Fact::PodTerminating { pod } => {
@@ -201,12 +201,12 @@ impl Invariants {
             }
             Fact::PodExited { pod } => self.on_container_exit(pod),
             Fact::Evicted { pod } => check_eviction(pod, store)?,
-            Fact::MachineLaunched { node } => self.launched.push(node),
+            Fact::MachineLaunched { node } => self.unregistered_nodes.push(node),
             Fact::NodeRegistered { node, .. } => self.check_node_registers_not_ready(node, store)?,
             Fact::RequestsLost { group, count, .. } => {
-                let groups = self.lost.len().max(group.index() + 1);
-                self.lost.resize(groups, 0);
-                self.lost[group.index()] += count;
+                let groups = self.lost_requests_by_group.len().max(group.index() + 1);
+                self.lost_requests_by_group.resize(groups, 0);
+                self.lost_requests_by_group[group.index()] += count;
             }
             // Other trace events, including any added later, are not checked.
             _ => {}
@@ -216,7 +216,7 @@ impl Invariants {
 
     /// Returns the number of the client group's lost requests that trace events have reported.
     pub fn told(&self, group: GroupId) -> u64 {
-        self.lost.get(group.index()).copied().unwrap_or(0)
+        self.lost_requests_by_group.get(group.index()).copied().unwrap_or(0)
     }
 
     fn pod_history_mut(&mut self, pod: PodId) -> &mut PodHistory {
@@ -224,7 +224,7 @@ impl Invariants {
     }
 
     fn check_not_deleted(&mut self, pod: PodId, event_description: &'static str) -> Result<(), Broken> {
-        match self.pod_history_mut(pod).has(PodHistory::GONE) {
+        match self.pod_history_mut(pod).has(PodHistory::OBJECT_REMOVED) {
             true => Err(Broken::Revenant { pod, what: event_description }),
             false => Ok(()),
         }
@@ -248,8 +248,8 @@ impl Invariants {
         self.check_not_deleted(pod, "ready")?;
         if ready {
             self.check_prerequisite(pod, PodHistory::STARTED, "ready", "was started")?;
-            if self.probed.get(store.pods().app(pod).index()).copied().unwrap_or(false) {
-                self.check_prerequisite(pod, PodHistory::LISTENED, "ready", "was listening")?;
+            if self.has_readiness_probe.get(store.pods().app(pod).index()).copied().unwrap_or(false) {
+                self.check_prerequisite(pod, PodHistory::STARTED_LISTENING, "ready", "was listening")?;
             }
             self.pod_history_mut(pod).add(PodHistory::READY);
         }
@@ -273,14 +273,14 @@ impl Invariants {
     /// Drops the pod's SIGTERM time once its Pod object and its container are both gone.
     fn forget_sigterm(&mut self, pod: PodId) {
         let past = *self.pod_history_mut(pod);
-        if past.has(PodHistory::GONE) && past.has(PodHistory::EXITED) {
+        if past.has(PodHistory::OBJECT_REMOVED) && past.has(PodHistory::EXITED) {
             self.sigterms.remove(&pod);
         }
     }
 
     fn check_node_registers_not_ready(&mut self, node: NodeId, store: &Store) -> Result<(), Broken> {
-        let Some(place) = self.launched.iter().position(|launched| *launched == node) else { return Ok(()) };
-        self.launched.swap_remove(place);
+        let Some(place) = self.unregistered_nodes.iter().position(|launched| *launched == node) else { return Ok(()) };
+        self.unregistered_nodes.swap_remove(place);
         match store.nodes().now(node).ready {
             NodeReady::True => Err(Broken::Joined { node }),
             NodeReady::False | NodeReady::Unknown => Ok(()),
@@ -320,7 +320,7 @@ mod tests {
     use crate::world::store::{Change, NodeObject};
     use crate::world::testkit::small_spec;
 
-    const POD: PodId = PodId(0);
+    const TEST_POD_ID: PodId = PodId(0);
 
     /// Returns a store with one ready `web` pod, which has a readiness probe and a PodDisruptionBudget, and its
     /// self-checks.
@@ -329,8 +329,8 @@ mod tests {
         let mut store = Store::new(&spec);
         let node = store.add_machine(NodeObject::unregistered());
         apply_change(&mut store, Change::CreatePod { set: SetId(0) });
-        apply_change(&mut store, Change::Bind { pod: POD, node });
-        apply_change(&mut store, Change::PodStatus { pod: POD, phase: Phase::Running, ready: true });
+        apply_change(&mut store, Change::Bind { pod: TEST_POD_ID, node });
+        apply_change(&mut store, Change::PodStatus { pod: TEST_POD_ID, phase: Phase::Running, ready: true });
         (store, Invariants::new(&spec))
     }
 
@@ -343,7 +343,7 @@ mod tests {
         let mut result = Ok(());
         for fact in facts {
             assert_eq!(result, Ok(()));
-            let at = invariants.last + Span::nanos(1);
+            let at = invariants.last_event_time + Span::nanos(1);
             result = invariants.hear(&Heard { at, event: 0, fact: *fact }, store);
         }
         result
@@ -352,21 +352,21 @@ mod tests {
     #[test]
     fn a_pod_is_bound_once() {
         let (store, mut invariants) = store_and_invariants();
-        let bind = |node| Fact::PodBound { pod: POD, node: NodeId(node) };
+        let bind = |node| Fact::PodBound { pod: TEST_POD_ID, node: NodeId(node) };
         assert!(matches!(check_events(&store, &mut invariants, &[bind(0), bind(1)]), Err(Broken::Binding { .. })));
     }
 
     #[test]
     fn an_event_for_a_deleted_pod_fails_the_self_check() {
         let (store, mut invariants) = store_and_invariants();
-        let facts = [Fact::PodGone { pod: POD }, Fact::PodReady { pod: POD, ready: true }];
+        let facts = [Fact::PodGone { pod: TEST_POD_ID }, Fact::PodReady { pod: TEST_POD_ID, ready: true }];
         assert!(matches!(check_events(&store, &mut invariants, &facts), Err(Broken::Revenant { .. })));
     }
 
     #[test]
     fn time_never_goes_backwards() {
         let (store, mut invariants) = store_and_invariants();
-        let heard = |at| Heard { at: Time::from_nanos(at), event: 0, fact: Fact::PodExited { pod: POD } };
+        let heard = |at| Heard { at: Time::from_nanos(at), event: 0, fact: Fact::PodExited { pod: TEST_POD_ID } };
         assert_eq!(invariants.hear(&heard(5), &store), Ok(()));
         assert!(matches!(invariants.hear(&heard(4), &store), Err(Broken::Time { .. })));
     }
@@ -374,12 +374,12 @@ mod tests {
     #[test]
     fn pod_lifecycle_events_must_occur_in_order() {
         let life = [
-            Fact::PodCreated { pod: POD },
-            Fact::PodBound { pod: POD, node: NodeId(0) },
-            Fact::PodStarted { pod: POD },
-            Fact::PodListens { pod: POD },
-            Fact::PodReady { pod: POD, ready: true },
-            Fact::EndpointSet { pod: POD, endpoint: Endpoint::Ready },
+            Fact::PodCreated { pod: TEST_POD_ID },
+            Fact::PodBound { pod: TEST_POD_ID, node: NodeId(0) },
+            Fact::PodStarted { pod: TEST_POD_ID },
+            Fact::PodListens { pod: TEST_POD_ID },
+            Fact::PodReady { pod: TEST_POD_ID, ready: true },
+            Fact::EndpointSet { pod: TEST_POD_ID, endpoint: Endpoint::Ready },
         ];
         let (store, mut invariants) = store_and_invariants();
         assert_eq!(check_events(&store, &mut invariants, &life), Ok(()));
@@ -395,32 +395,37 @@ mod tests {
     #[test]
     fn initial_pods_skip_the_lifecycle_order_checks() {
         let (store, mut invariants) = store_and_invariants();
-        let facts =
-            [Fact::PodReady { pod: POD, ready: true }, Fact::EndpointSet { pod: POD, endpoint: Endpoint::Ready }];
+        let facts = [
+            Fact::PodReady { pod: TEST_POD_ID, ready: true },
+            Fact::EndpointSet { pod: TEST_POD_ID, endpoint: Endpoint::Ready },
+        ];
         assert_eq!(check_events(&store, &mut invariants, &facts), Ok(()));
     }
 
     #[test]
     fn sigkill_must_be_preceded_by_sigterm() {
         let (store, mut invariants) = store_and_invariants();
-        let killed = Heard { at: Time::ZERO + Span::secs(100), event: 0, fact: Fact::PodKilled { pod: POD } };
-        assert_eq!(invariants.hear(&killed, &store), Err(Broken::Grace { pod: POD, after: Span::ZERO }));
+        let killed = Heard { at: Time::ZERO + Span::secs(100), event: 0, fact: Fact::PodKilled { pod: TEST_POD_ID } };
+        assert_eq!(invariants.hear(&killed, &store), Err(Broken::Grace { pod: TEST_POD_ID, after: Span::ZERO }));
     }
 
     #[test]
-    fn two_seconds_lie_between_sigterm_and_sigkill() {
+    fn sigkill_must_come_at_least_two_seconds_after_sigterm() {
         let (store, mut invariants) = store_and_invariants();
         let mut hear = |at, fact| invariants.hear(&Heard { at: Time::ZERO + at, event: 0, fact }, &store);
-        assert_eq!(hear(Span::secs(1), Fact::PodTerminating { pod: POD }), Ok(()));
-        assert_eq!(hear(Span::secs(3), Fact::PodKilled { pod: POD }), Ok(()));
-        assert_eq!(hear(Span::secs(4), Fact::PodTerminating { pod: POD }), Ok(()));
+        assert_eq!(hear(Span::secs(1), Fact::PodTerminating { pod: TEST_POD_ID }), Ok(()));
+        assert_eq!(hear(Span::secs(3), Fact::PodKilled { pod: TEST_POD_ID }), Ok(()));
+        assert_eq!(hear(Span::secs(4), Fact::PodTerminating { pod: TEST_POD_ID }), Ok(()));
         let after = Span::millis(1_999);
-        assert_eq!(hear(Span::secs(4) + after, Fact::PodKilled { pod: POD }), Err(Broken::Grace { pod: POD, after }));
+        assert_eq!(
+            hear(Span::secs(4) + after, Fact::PodKilled { pod: TEST_POD_ID }),
+            Err(Broken::Grace { pod: TEST_POD_ID, after })
+        );
     }
 
     #[test]
     fn an_eviction_must_decrement_disruptions_allowed() {
-        let (budget, evicted) = (BudgetId(0), Fact::Evicted { pod: POD });
+        let (budget, evicted) = (BudgetId(0), Fact::Evicted { pod: TEST_POD_ID });
         let status = |store: &Store, allowed| Change::BudgetStatus {
             budget,
             allowed,
@@ -430,8 +435,8 @@ mod tests {
             disrupted: Vec::new(),
             known: store.budgets().since(budget),
         };
-        let evict = Change::Evict { pod: POD, grace: None };
-        let delete = Change::DeletePod { pod: POD, grace: None };
+        let evict = Change::Evict { pod: TEST_POD_ID, grace: None };
+        let delete = Change::DeletePod { pod: TEST_POD_ID, grace: None };
         for (allowed, change, right) in [(1, &evict, true), (1, &delete, false), (0, &delete, false)] {
             let (mut store, mut invariants) = store_and_invariants();
             let said = status(&store, allowed);

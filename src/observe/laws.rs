@@ -3,7 +3,7 @@
 
 use super::availability;
 use super::figures::{Figures, First};
-use crate::base::{ColdSort, Span, Time};
+use crate::base::{DynSort, Span, Time};
 use crate::config::Entry;
 use crate::world::ids::AppId;
 use crate::world::messages::fact::Fact;
@@ -289,7 +289,7 @@ pub fn shows(name: &str, fact: &Fact) -> bool {
 }
 
 /// The start of the run, used when no first occurrence was recorded.
-const RUN_START: First = First { at: Time::ZERO, event: 0 };
+const OCCURRENCE_AT_RUN_START: First = First { at: Time::ZERO, event: 0 };
 
 fn check_quorum(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
     let quorum = &evidence.figures.quorum;
@@ -314,25 +314,25 @@ pub(crate) fn check_app_quorum(
     is_waived: impl Fn(AppId) -> bool,
 ) -> Option<Breach> {
     let most = objective.quorum_breaks?;
-    let checked = evidence.figures.applications.0.iter().filter(|(app, _)| !is_waived(**app));
-    let broken = checked.filter(|(_, history)| history.broken.figures(evidence.end).2 > most);
-    let broken = broken.filter_map(|(app, history)| Some((*app, history, history.first_break?)));
-    let (app, history, state) = broken.min_by_key(|(.., state)| state.heard.at)?;
-    let (lost, _, breaks) = history.broken.figures(evidence.end);
+    let checked = evidence.figures.replicated_apps.0.iter().filter(|(app, _)| !is_waived(**app));
+    let broken = checked.filter(|(_, history)| history.without_quorum.figures(evidence.end).2 > most);
+    let broken = broken.filter_map(|(app, history)| Some((*app, history, history.first_quorum_loss?)));
+    let (app, history, state) = broken.min_by_key(|(.., state)| state.trace_event.at)?;
+    let (lost, _, breaks) = history.without_quorum.figures(evidence.end);
     let message = format!(
         "{} lost quorum {} for {:.1} s in total: {} in sync, but {} needed",
         evidence.spec.apps[app].name,
         format_occurrence_count(breaks),
         lost.as_secs_f64(),
-        state.up,
-        state.needed,
+        state.members_up,
+        state.members_needed,
     );
-    Some(Breach { first: First { at: state.heard.at, event: state.heard.event }, message })
+    Some(Breach { first: First { at: state.trace_event.at, event: state.trace_event.event }, message })
 }
 
 fn check_request_loss_risk_time(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
     objective.max_exposed.filter(|most| evidence.exposed > *most)?;
-    let first = evidence.figures.first_exposed.unwrap_or(RUN_START);
+    let first = evidence.figures.first_exposed.unwrap_or(OCCURRENCE_AT_RUN_START);
     let message = match evidence.exposed < Span::millis(1) {
         true => format!("at risk of dropping requests for less than 1 ms ({} lost in this run)", evidence.lost),
         false => {
@@ -345,7 +345,14 @@ fn check_request_loss_risk_time(evidence: &Evidence<'_>, objective: &Objective) 
 
 fn check_lost_requests(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
     objective.max_lost.filter(|most| evidence.lost > *most)?;
-    let first = evidence.figures.first_lost.iter().flatten().min_by_key(|first| first.at).copied().unwrap_or(RUN_START);
+    let first = evidence
+        .figures
+        .first_lost
+        .iter()
+        .flatten()
+        .min_by_key(|first| first.at)
+        .copied()
+        .unwrap_or(OCCURRENCE_AT_RUN_START);
     Some(Breach { first, message: format!("{} requests were lost", evidence.lost) })
 }
 
@@ -365,7 +372,7 @@ fn check_api_outage(evidence: &Evidence<'_>, objective: &Objective) -> Option<Br
 fn check_api_degraded(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
     let (degraded, _, _) = evidence.figures.api_degraded.figures(evidence.end);
     let most = objective.max_api_degraded.filter(|most| degraded > *most)?;
-    let first = evidence.figures.first_degraded.unwrap_or(RUN_START);
+    let first = evidence.figures.first_degraded.unwrap_or(OCCURRENCE_AT_RUN_START);
     let message = format!(
         "some Kubernetes API requests could fail for {:.1} s in total; max_api_degraded allows {most}",
         degraded.as_secs_f64()
@@ -412,7 +419,7 @@ fn check_availability(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> 
         return None;
     }
     let mut down: Vec<_> = availability::down(evidence.figures, evidence.spec).collect();
-    down.cold_sort_by_key(|(app, first)| (first.at, *app));
+    down.dyn_sort_by_key(|(app, first)| (first.at, *app));
     let (app, first) = *down.first()?;
     let (asked, healthy) = (&evidence.spec.apps[app], evidence.figures.apps[app].healthy);
     let others = match down.len() - 1 {

@@ -5,8 +5,8 @@ pub mod availability;
 pub mod causes;
 pub mod covered;
 pub mod digest;
+pub(crate) mod failovers;
 pub mod figures;
-pub(crate) mod handovers;
 pub(crate) mod harm;
 pub mod identities;
 pub mod invariants;
@@ -28,31 +28,31 @@ pub struct Heard {
     pub at: Time,
     /// The ID of the simulation event that was being processed.
     pub event: u64,
-    /// What happened.
+    /// The content of the trace event: what happened in the cluster.
     pub fact: Fact,
 }
 
 /// Accumulates the time during which a condition is true.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Lasting {
-    since: Option<Time>,
+    true_since: Option<Time>,
     total: Span,
     longest: Span,
     /// How many times the condition became true.
-    times: u64,
+    occurrences: u64,
 }
 
 impl Lasting {
-    /// Records whether the condition is true from `now` on.
+    /// Records that the tracked condition has the value `so` from `now` on.
     pub fn set(&mut self, so: bool, now: Time) {
-        match (self.since, so) {
+        match (self.true_since, so) {
             (None, true) => {
-                self.since = Some(now);
-                self.times += 1;
+                self.true_since = Some(now);
+                self.occurrences += 1;
             }
             (Some(since), false) => {
                 self.add_duration(now.since(since));
-                self.since = None;
+                self.true_since = None;
             }
             (None, false) | (Some(_), true) => {}
         }
@@ -64,7 +64,7 @@ impl Lasting {
     /// Returns the total time, the longest period and the number of periods, as if the run ended at `now`.
     pub fn figures(mut self, now: Time) -> (Span, Span, u64) {
         self.set(false, now);
-        (self.total, self.longest, self.times)
+        (self.total, self.longest, self.occurrences)
     }
 }
 

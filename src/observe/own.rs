@@ -13,8 +13,8 @@ use crate::world::store::{NodeReady, Store};
 /// A read-only view of the actual cluster state at one time, which no single component in the cluster has.
 #[derive(Clone, Copy, Debug)]
 pub struct Truth<'a> {
-    at: Time,
-    figures: &'a Figures,
+    time: Time,
+    statistics: &'a Figures,
     store: &'a Store,
     spec: &'a Spec,
 }
@@ -22,15 +22,15 @@ pub struct Truth<'a> {
 impl<'a> Truth<'a> {
     /// Creates a view of the cluster state at time `at`.
     pub const fn new(at: Time, figures: &'a Figures, store: &'a Store, spec: &'a Spec) -> Truth<'a> {
-        Truth { at, figures, store, spec }
+        Truth { time: at, statistics: figures, store, spec }
     }
     /// The time since the start of the run.
     pub fn time(&self) -> Span {
-        self.at.since(Time::ZERO)
+        self.time.since(Time::ZERO)
     }
     /// Returns the number of the workload's pods that are Ready and not terminating, or `None` for an unknown name.
     pub fn ready(&self, app: &str) -> Option<u32> {
-        self.find_workload(app).map(|app| self.figures.apps[app].healthy)
+        self.find_workload(app).map(|app| self.statistics.apps[app].healthy)
     }
     /// Returns the workload's current desired replica count, or `None` for an unknown name.
     pub fn wanted(&self, app: &str) -> Option<u32> {
@@ -42,7 +42,7 @@ impl<'a> Truth<'a> {
     }
     /// Returns etcd's failure tolerance: voting members up, minus the quorum size. Negative without quorum.
     pub fn etcd_margin(&self) -> i64 {
-        self.figures.quorum.margin
+        self.statistics.quorum.margin
     }
     /// Returns the number of registered nodes, including control-plane nodes.
     pub fn nodes(&self) -> usize {
@@ -55,11 +55,11 @@ impl<'a> Truth<'a> {
     /// Returns the number of client requests reported as lost so far. Losses are counted per interval, so they can be
     /// reported late, but no later than the end of the run.
     pub fn lost(&self) -> u64 {
-        self.figures.lost
+        self.statistics.lost
     }
     /// Returns the number of upgrade steps in progress.
     pub fn steps_under_way(&self) -> usize {
-        self.figures.steps.iter().filter(|step| step.end.is_none()).count()
+        self.statistics.steps.iter().filter(|step| step.end.is_none()).count()
     }
     fn find_workload(&self, name: &str) -> Option<AppId> {
         self.spec.apps.entries().find(|(_, app)| app.name == name).map(|(id, _)| id)
@@ -106,7 +106,7 @@ enum CheckTiming {
 pub struct Law {
     name: Arc<str>,
     when: CheckTiming,
-    holds: Arc<dyn Fn(&Truth<'_>) -> bool + Send + Sync>,
+    condition: Arc<dyn Fn(&Truth<'_>) -> bool + Send + Sync>,
 }
 
 impl fmt::Debug for Law {
@@ -118,16 +118,16 @@ impl fmt::Debug for Law {
 impl Law {
     /// Creates an invariant that must be true at all times. The first violation refutes the plan.
     pub fn always(name: &str, holds: impl Fn(&Truth<'_>) -> bool + Send + Sync + 'static) -> Law {
-        Law { name: name.into(), when: CheckTiming::Always, holds: Arc::new(holds) }
+        Law { name: name.into(), when: CheckTiming::Always, condition: Arc::new(holds) }
     }
     /// Creates an invariant that must be true at least once per run. Otherwise, the plan is refuted at the end of the
     /// run.
     pub fn eventually(name: &str, holds: impl Fn(&Truth<'_>) -> bool + Send + Sync + 'static) -> Law {
-        Law { name: name.into(), when: CheckTiming::Eventually, holds: Arc::new(holds) }
+        Law { name: name.into(), when: CheckTiming::Eventually, condition: Arc::new(holds) }
     }
     /// Creates a coverage condition. A run in which it is never true is undecided.
     pub fn sometimes(name: &str, holds: impl Fn(&Truth<'_>) -> bool + Send + Sync + 'static) -> Law {
-        Law { name: name.into(), when: CheckTiming::Sometimes, holds: Arc::new(holds) }
+        Law { name: name.into(), when: CheckTiming::Sometimes, condition: Arc::new(holds) }
     }
     /// Returns the invariant's name.
     pub fn name(&self) -> &str {
@@ -139,7 +139,7 @@ impl Law {
 #[derive(Clone, Debug)]
 pub struct Watched {
     /// Each invariant with the first time that it was violated (`always`) or satisfied (`eventually`, `sometimes`).
-    laws: Vec<(Law, Option<First>)>,
+    invariants: Vec<(Law, Option<First>)>,
 }
 
 /// The result for a custom invariant that did not pass.
@@ -154,22 +154,22 @@ pub enum Shown {
 impl Watched {
     /// Starts tracking these custom invariants.
     pub fn new(laws: &[Law]) -> Watched {
-        Watched { laws: laws.iter().map(|law| (law.clone(), None)).collect() }
+        Watched { invariants: laws.iter().map(|law| (law.clone(), None)).collect() }
     }
     /// Whether there are no custom invariants.
     pub fn is_empty(&self) -> bool {
-        self.laws.is_empty()
+        self.invariants.is_empty()
     }
     /// Evaluates every invariant whose result is not yet decided.
     pub fn ask(&mut self, truth: &Truth<'_>, event: u64) {
-        for (law, first) in self.laws.iter_mut().filter(|(_, first)| first.is_none()) {
-            let settles = (law.holds)(truth) != (law.when == CheckTiming::Always);
-            *first = settles.then_some(First { at: truth.at, event });
+        for (law, first) in self.invariants.iter_mut().filter(|(_, first)| first.is_none()) {
+            let settles = (law.condition)(truth) != (law.when == CheckTiming::Always);
+            *first = settles.then_some(First { at: truth.time, event });
         }
     }
     /// Returns the name and result of each invariant that did not pass in a run that ends at `end`.
     pub fn shown(&self, end: Time) -> impl Iterator<Item = (&str, Shown)> {
-        self.laws.iter().filter_map(move |(law, first)| {
+        self.invariants.iter().filter_map(move |(law, first)| {
             let breach =
                 |first, what: &str| Breach { first, message: format!("custom invariant `{}` {what}", law.name) };
             let at_end = First { at: end, event: u64::MAX };

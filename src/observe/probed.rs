@@ -6,7 +6,7 @@ use crate::base::{Span, Time};
 use crate::world::ids::{MasterId, ProbeId};
 
 /// A probe request that takes longer than this counts as slow. Matches the threshold in our real-cluster measurements.
-const SLOW_THRESHOLD: Span = Span::millis(500);
+const SLOW_PROBE_THRESHOLD: Span = Span::millis(500);
 
 /// The results of one synthetic probe against one target.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -26,7 +26,7 @@ pub struct Series {
     /// The length and start of the longest time between two successful responses.
     pub longest_gap: Option<(Span, Time)>,
     /// When the last successful response arrived.
-    last_ok: Option<Time>,
+    last_success_at: Option<Time>,
 }
 
 /// The results of all synthetic probes, by probe and target.
@@ -54,18 +54,18 @@ impl Probed {
 impl Series {
     fn record_success(&mut self, sent: Time, took: Span) {
         self.ok += 1;
-        self.slow += u64::from(took > SLOW_THRESHOLD);
+        self.slow += u64::from(took > SLOW_PROBE_THRESHOLD);
         self.slowest = self.slowest.max(took);
         let at = sent + took;
-        let Some(last) = self.last_ok else {
-            self.last_ok = Some(at);
+        let Some(last) = self.last_success_at else {
+            self.last_success_at = Some(at);
             return;
         };
         let gap = at.since(last);
         if self.longest_gap.is_none_or(|(longest, _)| gap > longest) {
             self.longest_gap = Some((gap, last));
         }
-        self.last_ok = Some(last.max(at));
+        self.last_success_at = Some(last.max(at));
     }
 
     fn record_failure(&mut self, sent: Time, took: Span) {

@@ -13,21 +13,21 @@ use crate::world::tables::watch::ClientKind;
 /// A component's outage is reported if it overlaps more than `1 / MIN_OVERLAP_DIVISOR` of the time at risk. Chosen so
 /// that a leader change (17 s) counts within the 100 s for which a lost node then goes unnoticed, but a reconnect does
 /// not.
-const MIN_OVERLAP_DIVISOR: u64 = 10;
+const MIN_OUTAGE_OVERLAP_DIVISOR: u64 = 10;
 /// Periods at risk that differ by no more than this count as equally long.
-const SAME_LENGTH: Span = Span::millis(1);
+const EQUAL_DURATION_TOLERANCE: Span = Span::millis(1);
 
 /// The period between two trace events, given as indices into the trace. `to` is `None` if it lasts until the run ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TracePeriod {
-    pub(crate) from: usize,
-    pub(crate) to: Option<usize>,
+    pub(crate) start_event_index: usize,
+    pub(crate) end_event_index: Option<usize>,
 }
 
 impl TracePeriod {
     fn overlap(self, other: TracePeriod, trace: &Trace) -> Span {
-        let end = |stretch: TracePeriod| stretch.to.map_or(trace.end, |to| trace.records[to].at);
-        let from = trace.records[self.from.max(other.from)].at;
+        let end = |stretch: TracePeriod| stretch.end_event_index.map_or(trace.end, |to| trace.records[to].at);
+        let from = trace.records[self.start_event_index.max(other.start_event_index)].at;
         end(self).min(end(other)).max(from).since(from)
     }
 
@@ -37,7 +37,7 @@ impl TracePeriod {
 
     /// Returns the index of the last API request that timed out in this period, which may also have delayed updates.
     pub(crate) fn last_api_timeout(self, trace: &Trace) -> Option<usize> {
-        let mut places = self.from..self.to.unwrap_or(trace.records.len());
+        let mut places = self.start_event_index..self.end_event_index.unwrap_or(trace.records.len());
         places.rfind(|place| trace.records[*place].fact == Fact::ApiFailed { error: ApiError::Timeout })
     }
 }
@@ -45,8 +45,8 @@ impl TracePeriod {
 /// A run's longest period at risk of dropping requests, and the component outage that best explains it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PropagationOutage {
-    pub(crate) exposure: TracePeriod,
-    pub(crate) absence: TracePeriod,
+    pub(crate) risk_period: TracePeriod,
+    pub(crate) outage_period: TracePeriod,
 }
 
 /// A component that propagates pod status.
@@ -71,18 +71,20 @@ impl PropagationOutage {
     pub(crate) fn find_in(trace: &Trace) -> Option<PropagationOutage> {
         let (pod, exposure) = longest_request_risk_period(trace)?;
         let host = pod.and_then(|pod| *trace.hosts.get(pod)?);
-        let absences = pair_into_periods(trace, |fact| propagator_outage_change(fact, host)).into_iter().filter_map(
-            |(who, absence)| {
-                let (back, shared) = (absence.to?, absence.overlap(exposure, trace));
-                let was_awaited = exposure.to.is_none_or(|end| back < end);
-                // A component on the pod's own node failed with it, so report it only if the risk lasted until it
-                // recovered.
-                let tells =
-                    shared * MIN_OVERLAP_DIVISOR > exposure.duration(trace) && (was_awaited || !who.runs_on(host));
+        let absences = pair_into_periods(trace, |fact| propagator_availability_change(fact, host))
+            .into_iter()
+            .filter_map(|(who, absence)| {
+                let (back, shared) = (absence.end_event_index?, absence.overlap(exposure, trace));
+                let was_awaited = exposure.end_event_index.is_none_or(|end| back < end);
+                // A component on the pod's own node failed together with the pod. Report its outage only if the period
+                // at risk lasted until the component recovered.
+                let tells = shared * MIN_OUTAGE_OVERLAP_DIVISOR > exposure.duration(trace)
+                    && (was_awaited || !who.runs_on(host));
                 tells.then_some(((was_awaited, shared), absence))
-            },
-        );
-        absences.max_by_key(|(weight, _)| *weight).map(|(_, absence)| PropagationOutage { exposure, absence })
+            });
+        absences
+            .max_by_key(|(weight, _)| *weight)
+            .map(|(_, absence)| PropagationOutage { risk_period: exposure, outage_period: absence })
     }
 }
 
@@ -95,13 +97,14 @@ pub(crate) fn longest_request_risk_period(trace: &Trace) -> Option<(Option<PodId
         _ => None,
     });
     let longest = all.iter().map(|(_, stretch)| stretch.duration(trace)).max()?;
-    let nearly_equal = all.into_iter().filter(|(_, stretch)| stretch.duration(trace) + SAME_LENGTH >= longest);
-    nearly_equal.min_by_key(|(_, stretch)| stretch.from).map(|((_, pod, _), stretch)| (pod, stretch))
+    let nearly_equal =
+        all.into_iter().filter(|(_, stretch)| stretch.duration(trace) + EQUAL_DURATION_TOLERANCE >= longest);
+    nearly_equal.min_by_key(|(_, stretch)| stretch.start_event_index).map(|((_, pod, _), stretch)| (pod, stretch))
 }
 
 /// Returns the component that this event makes unavailable (`true`) or available again, if it propagates the status of
 /// pods on `host`.
-fn propagator_outage_change(fact: &Fact, host: Option<NodeId>) -> Option<(PodStatusPropagator, bool)> {
+fn propagator_availability_change(fact: &Fact, host: Option<NodeId>) -> Option<(PodStatusPropagator, bool)> {
     match *fact {
         Fact::ClientServed { client, served } => {
             let tells = match client {
@@ -131,10 +134,15 @@ fn pair_into_periods<T: PartialEq>(
         let Some((thing, begins)) = as_start_or_end(&record.fact) else { continue };
         match (open.iter().position(|(other, _)| *other == thing), begins) {
             (None, true) => open.push((thing, place)),
-            (Some(known), false) => all.push((thing, TracePeriod { from: open.swap_remove(known).1, to: Some(place) })),
+            (Some(known), false) => all.push((
+                thing,
+                TracePeriod { start_event_index: open.swap_remove(known).1, end_event_index: Some(place) },
+            )),
             (Some(_), true) | (None, false) => {}
         }
     }
-    all.extend(open.into_iter().map(|(thing, from)| (thing, TracePeriod { from, to: None })));
+    all.extend(
+        open.into_iter().map(|(thing, from)| (thing, TracePeriod { start_event_index: from, end_event_index: None })),
+    );
     all
 }

@@ -11,40 +11,44 @@ const PDB_STATUS_LAG: Span = Span::secs(1);
 
 /// The injected faults of a run, and the pods that they have just taken out of service.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct RemovalAttribution {
+pub(crate) struct PodRemovalAttribution {
     /// Every fault injection so far, in time order.
     pub(crate) injections: Vec<(FaultId, First)>,
     /// The simulation event of the latest admitted eviction.
-    eviction: Option<u64>,
+    last_eviction_event: Option<u64>,
     /// The simulation event in which an operator last deleted one of its pods.
-    pub(super) operator_deletion: Option<u64>,
+    pub(super) last_operator_deletion_event: Option<u64>,
     /// Pod failures since the first injection. Entries older than [`PDB_STATUS_LAG`] are dropped lazily.
-    failures: Vec<(AppId, Time)>,
+    recent_pod_failures: Vec<(AppId, Time)>,
 }
 
-impl RemovalAttribution {
-    pub(super) fn record_eviction(&mut self, now: First) {
-        self.eviction = Some(now.event);
+impl PodRemovalAttribution {
+    pub(super) fn record_eviction(&mut self, occurrence: First) {
+        self.last_eviction_event = Some(occurrence.event);
     }
 
     /// Records that a healthy pod of `app` was lost without the plan removing it.
     pub(super) fn record_failure(&mut self, app: AppId, now: Time) {
         if !self.injections.is_empty() {
-            self.failures.retain(|(_, at)| now.since(*at) <= PDB_STATUS_LAG);
-            self.failures.push((app, now));
+            self.recent_pod_failures.retain(|(_, at)| now.since(*at) <= PDB_STATUS_LAG);
+            self.recent_pod_failures.push((app, now));
         }
     }
 
     /// Whether a fault is deleting `pod`: directly, or through the NoExecute taint of a node that failed.
-    pub(super) fn is_caused_by_fault(&self, pod: PodObject, store: &Store, now: First) -> bool {
+    pub(super) fn is_caused_by_fault(&self, pod: PodObject, store: &Store, occurrence: First) -> bool {
         let Some((_, injection)) = self.injections.last() else { return false };
         let is_tainted = pod.node.is_some_and(|node| store.nodes().now(node).no_execute.is_some());
-        self.eviction != Some(now.event) && (injection.event == now.event || is_tainted)
+        self.last_eviction_event != Some(occurrence.event) && (injection.event == occurrence.event || is_tainted)
     }
 
-    /// The number of pods of `apps` that failed too recently for the eviction being admitted `now` to account for them.
-    pub(super) fn pod_failures_racing_eviction(&self, apps: &[AppId], now: First) -> u32 {
-        let races = |(app, at): &&(AppId, Time)| apps.contains(app) && now.at.since(*at) <= PDB_STATUS_LAG;
-        if self.eviction == Some(now.event) { self.failures.iter().filter(races).count() as u32 } else { 0 }
+    /// The number of pods of `apps` that failed too recently for the eviction being admitted `occurrence` to account for them.
+    pub(super) fn pod_failures_racing_eviction(&self, apps: &[AppId], occurrence: First) -> u32 {
+        let races = |(app, at): &&(AppId, Time)| apps.contains(app) && occurrence.at.since(*at) <= PDB_STATUS_LAG;
+        if self.last_eviction_event == Some(occurrence.event) {
+            self.recent_pod_failures.iter().filter(races).count() as u32
+        } else {
+            0
+        }
     }
 }

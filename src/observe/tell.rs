@@ -248,7 +248,7 @@ fn describe_operator_event(fact: &Fact, names: &Names) -> Option<String> {
     })
 }
 
-/// Describes an event whose subject has a function of its own; `None` for other events.
+/// Tries each function that describes one category of trace events. `None` if the event is in no such category.
 fn try_each_event_describer(fact: &Fact, names: &Names) -> Option<String> {
     describe_pod_event(fact, names)
         .or_else(|| describe_node_event(fact, names))

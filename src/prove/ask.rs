@@ -82,7 +82,7 @@ impl Ask {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("unknown fault kind or fault set `{name}`")]
 pub struct UnknownKind {
-    /// The unknown name.
+    /// The fault kind or fault set name that was not recognized.
     pub name: String,
     /// The most similar known name, if any.
     pub nearest: Option<&'static str>,
@@ -92,7 +92,7 @@ pub struct UnknownKind {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("unknown invariant `{name}`")]
 pub struct UnknownLaw {
-    /// The unknown name.
+    /// The invariant name that was not recognized.
     pub name: String,
     /// The most similar known name, if any.
     pub nearest: Option<&'static str>,

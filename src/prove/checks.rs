@@ -19,10 +19,10 @@ use crate::world::spec::{
     WorkloadKind,
 };
 
-/// A problem that a rule found.
+/// A problem that a static check found in a scenario.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Finding {
-    /// The rule's name.
+    /// The name of the static check that found the problem.
     pub rule: &'static str,
     /// Description of the problem.
     pub message: String,
@@ -30,150 +30,150 @@ pub struct Finding {
     pub help: String,
 }
 
-/// A static check.
+/// A static check: a rule that finds a problem in a scenario without simulating it.
 #[derive(Clone, Copy)]
 pub struct Rule {
-    /// The rule's name.
+    /// The name of the static check, such as `no-pre-stop`.
     pub name: &'static str,
-    /// The problem that the rule looks for.
+    /// The problem that the static check looks for, in one sentence.
     pub about: &'static str,
-    look: fn(&ScenarioIndex<'_>) -> MessagesWithFixes,
+    check: fn(&ScenarioIndex<'_>) -> MessagesWithFixes,
 }
 
 /// The name of the rule that reports a scenario without client traffic.
 pub const NO_CLIENTS: &str = "no-clients";
 
-/// All rules.
+/// All static checks, which find problems in a scenario without simulating it.
 pub static CATALOG: &[Rule] = &[
-    Rule { name: NO_CLIENTS, about: "The scenario has workloads but no client traffic.", look: check_no_clients },
+    Rule { name: NO_CLIENTS, about: "The scenario has workloads but no client traffic.", check: check_no_clients },
     Rule {
         name: "no-pre-stop",
         about: "A workload that stops listening on SIGTERM has no preStop hook.",
-        look: check_no_pre_stop,
+        check: check_no_pre_stop,
     },
     Rule {
         name: "pre-stop-fills-grace",
         about: "A preStop hook uses up the whole termination grace period.",
-        look: check_pre_stop_fills_grace,
+        check: check_pre_stop_fills_grace,
     },
     Rule {
         name: "ignores-sigterm",
         about: "A workload ignores SIGTERM, so the kubelet kills it with SIGKILL.",
-        look: check_ignores_sigterm,
+        check: check_ignores_sigterm,
     },
     Rule {
         name: "single-replica",
         about: "A workload that receives traffic has only one replica.",
-        look: check_single_replica,
+        check: check_single_replica,
     },
     Rule {
         name: "no-budget",
         about: "A workload with several replicas has no PodDisruptionBudget.",
-        look: check_no_pdb,
+        check: check_no_pdb,
     },
     Rule {
         name: "budget-allows-nothing",
         about: "A PodDisruptionBudget blocks every eviction.",
-        look: check_pdb_allows_nothing,
+        check: check_pdb_allows_no_eviction,
     },
     Rule {
         name: "budget-allows-all",
         about: "A PodDisruptionBudget allows all of its pods to be evicted at once.",
-        look: check_pdb_allows_all,
+        check: check_pdb_allows_all_evictions,
     },
     Rule {
         name: "drain-refuses-pods",
         about: "`kubectl drain` lacks a flag that it needs to evict a workload's pods.",
-        look: check_drain_refuses_pods,
+        check: check_drain_refuses_pods,
     },
     Rule {
         name: "no-controller",
         about: "A workload consists of bare pods, which no controller recreates.",
-        look: check_bare_pods,
+        check: check_bare_pods,
     },
     Rule {
         name: "volume-on-one-node",
         about: "A workload uses a local volume on a node that the upgrade replaces or drains.",
-        look: check_local_volume,
+        check: check_local_volume,
     },
     Rule {
         name: "all-on-one-node",
         about: "All pods of a workload run on the same node.",
-        look: check_all_on_one_node,
+        check: check_all_on_one_node,
     },
     Rule {
         name: "ready-before-warm",
         about: "A workload's pods become Ready before they can serve traffic.",
-        look: check_ready_before_warm,
+        check: check_ready_before_serving,
     },
     Rule {
         name: "operator-blocks-drain",
         about: "An operator's PodDisruptionBudget protects a pod that no other pod can replace.",
-        look: check_operator_pdbs,
+        check: check_operator_pdbs,
     },
     Rule {
         name: "quorum-at-risk",
         about: "Drains can stop more members of a replicated application than its quorum tolerates.",
-        look: check_quorums,
+        check: check_quorums,
     },
     Rule {
         name: "webhook-on-evictions",
         about: "An admission webhook intercepts evictions, and may deny them.",
-        look: check_eviction_webhooks,
+        check: check_eviction_webhooks,
     },
     Rule {
         name: "one-node-less",
         about: "A node pool lacks the capacity to run its pods while one node is drained.",
-        look: check_drain_capacity,
+        check: check_drain_capacity,
     },
     Rule {
         name: "host-of-another-age",
         about: "The upgrade reaches a Kubernetes version that has new requirements for nodes.",
-        look: check_node_requirements,
+        check: check_node_requirements,
     },
     Rule {
         name: "no-spare-voter",
         about: "etcd tolerates no further failure while a control-plane node is replaced.",
-        look: check_etcd_failure_tolerance,
+        check: check_etcd_failure_tolerance,
     },
     Rule {
         name: "tcp-check-and-shutdown-delay",
         about: "A TCP health check does not detect that an API server is shutting down.",
-        look: check_tcp_health_check,
+        check: check_tcp_health_check,
     },
     Rule {
         name: "no-lameduck",
         about: "A DNS server exits as soon as it gets SIGTERM.",
-        look: network::check_no_lameduck,
+        check: network::check_no_lameduck,
     },
     Rule {
         name: "stale-dns-conntrack",
         about: "A DNS server is still Ready when its lameduck period ends.",
-        look: network::check_stale_dns_conntrack,
+        check: network::check_stale_dns_conntrack,
     },
     Rule {
         name: "cached-addresses",
         about: "Clients keep pod addresses for longer than a terminating pod serves.",
-        look: network::check_cached_addresses,
+        check: network::check_cached_addresses,
     },
     Rule {
         name: "l2-without-pod",
         about: "A node that has no pod of a Service with the Local policy can announce its address.",
-        look: network::check_vip_on_node_without_pod,
+        check: network::check_vip_on_node_without_pod,
     },
     Rule {
         name: "l2-early-fail-back",
         about: "A Service's address returns to a restarted node before its pod network works.",
-        look: network::check_early_fail_back,
+        check: network::check_vip_returns_before_network,
     },
 ];
 
-/// The findings of all rules, in the order of [`CATALOG`].
+/// Runs all static checks and returns their findings, in the order of [`CATALOG`].
 pub fn all(plan: &Scenario) -> Vec<Finding> {
     let index = ScenarioIndex::new(plan);
     let found = |rule: &Rule| {
         let name = rule.name;
-        (rule.look)(&index).into_iter().map(move |(message, help)| Finding { rule: name, message, help })
+        (rule.check)(&index).into_iter().map(move |(message, help)| Finding { rule: name, message, help })
     };
     CATALOG.iter().flat_map(found).collect()
 }
@@ -186,7 +186,7 @@ fn workloads_with_clients<'p>(index: &ScenarioIndex<'p>) -> impl Iterator<Item =
 /// The message and the suggested fix for each problem that a static check finds.
 type MessagesWithFixes = Vec<(String, String)>;
 
-fn message_with_help(message: String, help: &str) -> (String, String) {
+fn message_with_fix_text(message: String, help: &str) -> (String, String) {
     (message, help.to_owned())
 }
 
@@ -223,8 +223,9 @@ fn check_node_requirements(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     let plane = &plan.spec.control_plane;
     let crossed =
         host_requirements().filter(|need| !plane.from.at_least(1, need.minor) && plane.to.at_least(1, need.minor));
-    let found =
-        |need: &Need| message_with_help(format!("starting with Kubernetes 1.{}, {}", need.minor, need.what), need.help);
+    let found = |need: &Need| {
+        message_with_fix_text(format!("starting with Kubernetes 1.{}, {}", need.minor, need.what), need.help)
+    };
     crossed.filter(|_| !plane.managed).map(found).collect()
 }
 
@@ -232,7 +233,7 @@ fn check_no_pre_stop(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     check_workloads_with_clients(index, Cause::NoPreStop, |id, app| {
         (index.shutdown_delay(id).is_zero()
             && !index.is_cluster_dns(id)
-            && !index.is_shutdown_moot_for_clients(id)
+            && !index.is_pod_shutdown_irrelevant_to_clients(id)
             && app.on_sigterm != OnSigterm::Ignore)
             .then(|| {
                 format!(
@@ -245,7 +246,7 @@ fn check_no_pre_stop(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
 }
 
 fn check_pre_stop_fills_grace(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    check_workloads_with_clients(index, Cause::HookFillsGrace, |_, app| {
+    check_workloads_with_clients(index, Cause::PreStopUsesUpGracePeriod, |_, app| {
         (!app.pre_stop.is_zero() && app.pre_stop >= app.grace).then(|| {
             format!(
                 "workload `{}` has a preStop hook ({}) that uses up its termination grace period ({}), so its pods \
@@ -279,7 +280,7 @@ fn check_single_replica(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
 
 fn check_no_pdb(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     check_workloads_with_clients(index, Cause::NoPdb, |id, app| {
-        // Drains skip DaemonSet pods.
+        // Exclude DaemonSets, because `kubectl drain` does not evict their pods.
         (app.replicas > 1 && !app.is_daemon() && index.pdbs(id).is_empty() && !index.has_operator_pdb(id)).then(|| {
             format!(
                 "workload `{}` has no PodDisruptionBudget, so node drains can evict all of its pods at once",
@@ -310,15 +311,15 @@ fn check_pdbs(
     spec.budgets.iter().filter_map(found).collect()
 }
 
-fn check_pdb_allows_nothing(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
+fn check_pdb_allows_no_eviction(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     let objective = &index.plan.objective;
     let must = objective.completion == Completion::MustComplete && objective.laws.contains(&laws::COMPLETION);
     let conflict = if must { ", but the objective requires the upgrade to complete" } else { "" };
     let problem = format!("blocks every eviction even when all pods are healthy{conflict}");
-    check_pdbs(index, Cause::PdbAllowsNone, |allowed, pods| allowed == 0 && pods > 0, &problem)
+    check_pdbs(index, Cause::PdbAllowsNoEviction, |allowed, pods| allowed == 0 && pods > 0, &problem)
 }
 
-fn check_pdb_allows_all(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
+fn check_pdb_allows_all_evictions(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     let problem = "allows all of its pods to be evicted at once";
     check_pdbs(index, Cause::NoPdb, |allowed, pods| allowed >= pods && pods > 1, problem)
 }
@@ -370,19 +371,19 @@ fn check_local_volume(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
 }
 
 fn check_all_on_one_node(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    check_workloads_with_clients(index, Cause::SameNode, |_, AppSpec { name, replicas, spread, .. }| {
+    check_workloads_with_clients(index, Cause::AllPodsOnOneNode, |_, AppSpec { name, replicas, spread, .. }| {
         (*spread == Spread::Together && *replicas > 1).then(|| {
             format!("all {replicas} pods of workload `{name}` run on the same node, so one drain affects them all")
         })
     })
 }
 
-fn check_ready_before_warm(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
+fn check_ready_before_serving(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     let found = |(id, app): (AppId, &AppSpec)| {
         let (name, warm_up) = (&app.name, app.warm_up);
         let (cause, message) = match app.readiness {
             None => (
-                Cause::NoReadiness,
+                Cause::NoReadinessProbe,
                 format!(
                     "workload `{name}` has no readiness probe, so new pods receive traffic before they are listening"
                 ),
@@ -410,7 +411,7 @@ fn check_operator_pdbs(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
 
 fn check_quorums(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     let found = |application: &ReplicatedApp| {
-        let (app, cause) = (application.app, operators::quorum_weakness(index, application)?);
+        let (app, cause) = (application.app, operators::quorum_weakness_cause(index, application)?);
         let message = format!("workload `{}` can lose its quorum: {}", index.app(app).name, explanation_clause(cause));
         Some(message_with_fix(index, app, cause, message))
     };
@@ -427,12 +428,12 @@ fn check_eviction_webhooks(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     let found = |(id, webhook): (WebhookId, &WebhookSpec)| {
         let name = &webhook.name;
         match index.plan.layout.operators.eviction_hooks.iter().find(|hook| hook.webhook == id) {
-            Some(hook) => (hook.answer == EvictionAnswer::Deny).then(|| {
+            Some(hook) => (hook.response == EvictionAnswer::Deny).then(|| {
                 let message = format!("webhook `{name}` denies evictions with an error that some tools do not retry");
                 message_with_fix(index, webhook.app, Cause::EvictionDenied, message)
             }),
             None => webhook.rules.iter().any(|rule| rule.resource == "pods/eviction").then(|| {
-                message_with_help(
+                message_with_fix_text(
                     format!("webhook `{name}` intercepts evictions, and is simulated as admitting all of them"),
                     "if it denies some, describe that in its `evictions` table; see `rollproof guide operators`",
                 )
@@ -469,7 +470,7 @@ fn check_drain_capacity(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
             pool.name, left
         );
         full.then(|| {
-            message_with_help(
+            message_with_fix_text(
                 message,
                 "add a node to the pool, or use a strategy that adds a surge node before each drain",
             )
@@ -496,7 +497,7 @@ fn check_etcd_failure_tolerance(index: &ScenarioIndex<'_>) -> MessagesWithFixes 
              breaks quorum"
         ),
     };
-    vec![message_with_help(
+    vec![message_with_fix_text(
         message,
         "use five control-plane nodes, so that etcd tolerates one failure during the upgrade",
     )]
@@ -513,5 +514,8 @@ fn check_tcp_health_check(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
          shutdown delay ({})",
         plane.api_server.shutdown_delay
     );
-    vec![message_with_help(message, "make the API load balancer check /readyz: load_balancer = { check = \"readyz\" }")]
+    vec![message_with_fix_text(
+        message,
+        "make the API load balancer check /readyz: load_balancer = { check = \"readyz\" }",
+    )]
 }

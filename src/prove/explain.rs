@@ -13,7 +13,7 @@ use crate::world::messages::fact::{Fact, Loss};
 /// The most trace events of a causal chain that are shown after its root cause.
 const MAX_CHAIN_EVENTS: usize = 10;
 /// The deepest indentation level in a causal chain.
-const MAX_INDENT: usize = 6;
+const MAX_CHAIN_INDENT_LEVEL: usize = 6;
 
 /// One line of a causal chain.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,9 +46,9 @@ fn events_leading_to(finished: &Finished, reason: &Reason) -> Vec<Step> {
     let Some(trace) = finished.trace.as_ref().filter(|_| reason.law == laws::NO_EXPOSURE) else {
         return chain_to_first_violation(finished, reason);
     };
-    // The first period at risk often lasts under a millisecond, and does not explain the total.
+    // Explain the longest period at risk of dropping requests: the first often lasts under a millisecond.
     let mut steps = match longest_request_risk_period(trace) {
-        Some((_, period)) => causal_chain(trace, period.from),
+        Some((_, period)) => causal_chain(trace, period.start_event_index),
         None => chain_to_first_violation(finished, reason),
     };
     steps.extend(
@@ -82,9 +82,9 @@ fn event_shows_violation(reason: &Reason, cause: Option<Loss>, fact: &Fact) -> b
     reason.law != LIMIT && !is_another && laws::shows(&reason.law, fact)
 }
 
-/// The causal chain that ends with trace record `last`, shortened to its root cause and its final events.
-fn causal_chain(trace: &Trace, last: usize) -> Vec<Step> {
-    let places = tell::leading_to(trace, last);
+/// The causal chain that ends with trace record `last_record_index`, shortened to its root cause and its final events.
+fn causal_chain(trace: &Trace, last_record_index: usize) -> Vec<Step> {
+    let places = tell::leading_to(trace, last_record_index);
     let cut = places.len().saturating_sub(MAX_CHAIN_EVENTS);
     let mut steps = Vec::new();
     for (index, place) in places.iter().enumerate() {
@@ -94,14 +94,14 @@ fn causal_chain(trace: &Trace, last: usize) -> Vec<Step> {
             }
             continue;
         }
-        let depth = steps.len().min(MAX_INDENT);
-        steps.push(chain_step(trace, *place, depth));
+        let depth = steps.len().min(MAX_CHAIN_INDENT_LEVEL);
+        steps.push(causal_chain_step(trace, *place, depth));
     }
     steps
 }
 
-fn chain_step(trace: &Trace, place: usize, depth: usize) -> Step {
-    let record = &trace.records[place];
+fn causal_chain_step(trace: &Trace, record_index: usize, depth: usize) -> Step {
+    let record = &trace.records[record_index];
     let text = format!("{} {}", record.at, tell::fact(&record.fact, &trace.names));
     Step { depth, text, reference: reference(&record.fact) }
 }
@@ -110,24 +110,28 @@ fn chain_step(trace: &Trace, place: usize, depth: usize) -> Step {
 /// and the risk ended.
 fn explain_longest_period_at_risk(
     trace: &Trace,
-    PropagationOutage { exposure, absence }: PropagationOutage,
+    PropagationOutage { risk_period: exposure, outage_period: absence }: PropagationOutage,
 ) -> Vec<Step> {
     let text = format!(
         "the longest period at risk of dropping requests lasted {:.1} s; during that period:",
         exposure.duration(trace).as_secs_f64()
     );
     let mut steps = vec![Step { depth: 0, text, reference: None }];
-    steps.extend(causal_chain(trace, absence.from).into_iter().map(|step| Step { depth: step.depth + 1, ..step }));
-    let ends: BTreeSet<usize> =
-        [absence.to, exposure.last_api_timeout(trace), exposure.to].into_iter().flatten().collect();
-    steps.extend(ends.into_iter().map(|place| chain_step(trace, place, 1)));
+    steps.extend(
+        causal_chain(trace, absence.start_event_index).into_iter().map(|step| Step { depth: step.depth + 1, ..step }),
+    );
+    let ends: BTreeSet<usize> = [absence.end_event_index, exposure.last_api_timeout(trace), exposure.end_event_index]
+        .into_iter()
+        .flatten()
+        .collect();
+    steps.extend(ends.into_iter().map(|place| causal_chain_step(trace, place, 1)));
     steps
 }
 
 /// The chain of events behind each etcd member that is down, followed by the loss of quorum.
-fn explain_quorum_loss(trace: &Trace, last: usize) -> Vec<Step> {
+fn explain_quorum_loss(trace: &Trace, last_record_index: usize) -> Vec<Step> {
     let mut down = BTreeMap::new();
-    for (place, record) in trace.records[..=last].iter().enumerate() {
+    for (place, record) in trace.records[..=last_record_index].iter().enumerate() {
         match record.fact {
             Fact::MemberStopped { member } => {
                 down.insert(member, place);
@@ -155,10 +159,14 @@ fn explain_quorum_loss(trace: &Trace, last: usize) -> Vec<Step> {
             )
         };
         let places = places.iter().filter(telling);
-        steps.extend(places.enumerate().map(|(depth, place)| chain_step(trace, *place, depth.min(MAX_INDENT))));
+        steps.extend(
+            places
+                .enumerate()
+                .map(|(depth, place)| causal_chain_step(trace, *place, depth.min(MAX_CHAIN_INDENT_LEVEL))),
+        );
     }
-    let depth = steps.last().map_or(0, |step: &Step| (step.depth + 1).min(MAX_INDENT));
-    steps.push(chain_step(trace, last, depth));
+    let depth = steps.last().map_or(0, |step: &Step| (step.depth + 1).min(MAX_CHAIN_INDENT_LEVEL));
+    steps.push(causal_chain_step(trace, last_record_index, depth));
     steps
 }
 
@@ -170,11 +178,11 @@ fn explain_blocker(finished: &Finished) -> Vec<Step> {
     // Several nodes may be draining at once, so prefer the phase that led to the refused eviction.
     let own = refused.and_then(|place| tell::leading_to(trace, place).into_iter().find(is_step));
     let began = own.or_else(|| (0..trace.records.len()).rfind(is_step));
-    let mut steps: Vec<Step> = began.into_iter().map(|place| chain_step(trace, place, 0)).collect();
-    steps.extend(refused.map(|place| chain_step(trace, place, 1)));
+    let mut steps: Vec<Step> = began.into_iter().map(|place| causal_chain_step(trace, place, 0)).collect();
+    steps.extend(refused.map(|place| causal_chain_step(trace, place, 1)));
     if let Some(blocker) = &finished.outcome.upgrade.blocker {
         steps.push(Step {
-            depth: steps.len().min(MAX_INDENT),
+            depth: steps.len().min(MAX_CHAIN_INDENT_LEVEL),
             text: format!("the upgrade is blocked: {blocker}"),
             reference: None,
         });

@@ -48,15 +48,15 @@ use serde::Serialize;
 
 use super::advise::{Advice, Came, Needed, Remains};
 use super::explore::search::ENUMERATED_SEED;
-use super::remedies::change::RESOURCE_FIELD;
+use super::remedies::change::CUSTOM_RESOURCE_FIELD_PLACEHOLDER;
 use super::review::{self, AssumptionReview};
 use super::stored::batch::{BatchRunner, Failed, Work, catch_run_failure};
-use crate::base::ColdSort;
+use crate::base::DynSort;
 #[cfg(feature = "cli")]
 use crate::base::Version;
 use crate::config::Setting;
 use crate::import::patch::{
-    PatchDraft, PatchOutcome as Planned, SCRIPT, SettingChangeRequest, patch_folder_files, plan_patches,
+    APPLY_SCRIPT_FILE_NAME, PatchDraft, PatchOutcome as Planned, SettingChangeRequest, patch_folder_files, plan_patches,
 };
 use crate::import::{Files, Imported, Options, Unusable, import};
 use crate::scenario::{self, Scenario};
@@ -90,17 +90,17 @@ pub struct ManualChange {
     pub path: String,
     /// The new value, as TOML.
     pub value: String,
-    /// What to do. The wording may change between releases.
+    /// The instruction for making the change by hand. The wording may change between releases.
     pub instruction: String,
 }
 
-/// Something to check about patched objects.
+/// A reminder of what the user should check about some patched objects before merging the patch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Note {
-    /// The objects, such as `Deployment shop/web`.
+    /// The Kubernetes objects that the note is about, such as `Deployment shop/web`.
     pub objects: Vec<String>,
-    /// What to check. The wording may change between releases.
+    /// What the user should check before merging the patch. The wording may change between releases.
     pub message: String,
 }
 
@@ -120,11 +120,11 @@ pub struct Verified {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Trial {
-    /// What [`review::run`], and thus `rollproof run`, reports for `seed`.
+    /// The verdict that [`review::run`], and thus `rollproof run`, reports for `seed`.
     pub verdict: Verdict,
     /// The first seed that fails, or else 1.
     pub seed: u64,
-    /// The figures over all seeds.
+    /// The results of the simulated scenario, aggregated over all seeds.
     #[serde(flatten)]
     pub figures: Came,
     /// The workloads that lose requests or are at risk of losing them.
@@ -172,7 +172,7 @@ impl Patch {
             let instruction = match draft.outcomes.get(index) {
                 Some(Planned::Patched) => None,
                 Some(Planned::Manual(instruction)) => Some(instruction.clone()),
-                Some(Planned::Unknown) | None => Some(
+                Some(Planned::NoMatchingField) | None => Some(
                     operator_instruction(change, advice)
                         .unwrap_or_else(|| manual_instruction(change, &advice.strategy)),
                 ),
@@ -185,31 +185,31 @@ impl Patch {
         }
         let note =
             |(message, objects): (&String, &Vec<String>)| Note { objects: objects.clone(), message: message.clone() };
-        let restarts = draft.objects.iter().filter(|file| file.restarts_pods).map(|file| file.title.clone()).collect();
-        Patch { included, manual, notes: draft.notes.iter().map(note).collect(), restarts, draft }
+        let restarts = draft.files.iter().filter(|file| file.restarts_pods).map(|file| file.title.clone()).collect();
+        Patch { included, manual, notes: draft.objects_by_review_note.iter().map(note).collect(), restarts, draft }
     }
 
     /// The files of the patch folder, as names and contents: a kustomize component, and a script that runs kubectl.
     pub fn files(&self) -> Vec<(String, String)> {
         let manual: Vec<&str> = self.manual.iter().map(|change| change.instruction.as_str()).collect();
-        patch_folder_files(&self.draft.objects, &manual)
+        patch_folder_files(&self.draft.files, &manual)
     }
 
     /// The name of the script among [`Patch::files`].
-    pub const SCRIPT: &'static str = SCRIPT;
+    pub const SCRIPT: &'static str = APPLY_SCRIPT_FILE_NAME;
 
     /// The kubectl commands of the script, for files in `folder`.
     pub fn kubectl_commands(&self, folder: &std::path::Path) -> Vec<Vec<String>> {
         let command = |file: &crate::import::patch::PatchFile| {
             let path = folder.join(&file.name).to_string_lossy().into_owned();
-            ["kubectl".to_owned()].into_iter().chain(file.kubectl.iter().cloned()).chain([path]).collect()
+            ["kubectl".to_owned()].into_iter().chain(file.kubectl_args.iter().cloned()).chain([path]).collect()
         };
-        self.draft.objects.iter().map(command).collect()
+        self.draft.files.iter().map(command).collect()
     }
 
     /// The input files that contain objects. Empty if the objects come from a live cluster or a dump of one.
     pub fn sources(&self) -> &[String] {
-        &self.draft.sources
+        &self.draft.source_files
     }
 
     /// Imports the input with the patch applied.
@@ -217,7 +217,7 @@ impl Patch {
     /// # Errors
     /// If `options` differ from those of [`Patch::new`] and do not match the input.
     pub fn import(&self, options: &Options) -> Result<Imported, Unusable> {
-        import(&self.draft.patched, options)
+        import(&self.draft.patched_input, options)
     }
 
     /// Simulates `patched`, the scenario of [`Patch::import`], on seeds 1 to `seeds`, without and with the manual
@@ -239,16 +239,17 @@ impl Patch {
 }
 
 fn patch_request(path: String, change: &Needed) -> SettingChangeRequest {
-    // An operator would undo a patch of its own objects. The planner leaves a request without a path alone.
+    // An operator would undo a patch of its own objects, so request such a change with an empty path, which is never
+    // patched.
     SettingChangeRequest {
-        path: if change.field == RESOURCE_FIELD { String::new() } else { path },
+        path: if change.field == CUSTOM_RESOURCE_FIELD_PLACEHOLDER { String::new() } else { path },
         value: change.value.clone(),
     }
 }
 
 /// The instruction for a change to an operator's custom resource or webhook. The fix's summary names the field.
 fn operator_instruction(change: &Needed, advice: &Advice) -> Option<String> {
-    let is_operators = change.field == RESOURCE_FIELD || change.path.starts_with("webhook.");
+    let is_operators = change.field == CUSTOM_RESOURCE_FIELD_PLACEHOLDER || change.path.starts_with("webhook.");
     let fix = advice.fixes.iter().find(|fix| is_operators && fix.paths.contains(&change.path))?;
     Some(format!("{}: configure {}.", fix.finding.object, fix.finding.fix))
 }
@@ -257,8 +258,8 @@ fn operator_instruction(change: &Needed, advice: &Advice) -> Option<String> {
 struct SeedResult {
     seed: u64,
     verdict: Verdict,
-    figures: Came,
-    affected: Vec<String>,
+    metrics: Came,
+    affected_workloads: Vec<String>,
 }
 
 impl SeedResult {
@@ -273,7 +274,7 @@ impl SeedResult {
         let by_app = outcome.requests.by_app.into_iter();
         let affected =
             by_app.filter(|(_, share)| share.lost > 0 || share.exposed_s > 0.0).map(|(name, _)| name).collect();
-        SeedResult { seed, verdict: outcome.verdict, figures, affected }
+        SeedResult { seed, verdict: outcome.verdict, metrics: figures, affected_workloads: affected }
     }
 }
 
@@ -282,13 +283,13 @@ impl Trial {
     /// verdict.
     pub fn correct(&self, advice: &mut Advice) {
         advice.out_of_time |= self.figures.seeds < advice.after.seeds;
-        // If time ran out, the search may have failed on a seed that this trial did not simulate.
+        // If the search for advice ran out of time, it may have failed on a seed that was not simulated with the patch.
         let has_other_seeds = advice.out_of_time
             && (advice.verdict == Verdict::Refuted || advice.after.failing > 0 && self.verdict == Verdict::Holds);
         if advice.verdict != self.verdict && !has_other_seeds {
             (advice.verdict, advice.caveats) = (self.verdict, self.caveats.clone());
             (advice.after, advice.findings) = (self.figures, self.findings.clone());
-            advice.remains = self.findings.iter().map(Remains::of_finding).collect();
+            advice.remains = self.findings.iter().map(Remains::from_finding).collect();
         }
     }
 
@@ -321,7 +322,7 @@ impl Trial {
             true => Err(Failed::Stopped),
             false if *seed != ENUMERATED_SEED && over() => Ok(None),
             false => catch_run_failure(*seed, Vec::new, || {
-                sim::run_for_needed_results(OutcomeDetailLevel::Totals, &basis, *seed, watch())
+                sim::run_with_detail_level(OutcomeDetailLevel::Totals, &basis, *seed, watch())
             })
             .map(|it| Some(SeedResult::from_run(*seed, it.outcome))),
         };
@@ -335,7 +336,7 @@ impl Trial {
         let mut failing: Vec<&SeedResult> = samples.iter().filter(|it| it.verdict != Verdict::Holds).collect();
         // A seed's failure may be due only to assumed infrastructure. In that case the next failing seed decides the
         // verdict.
-        failing.cold_sort_by_key(|sample| (sample.verdict != Verdict::Refuted, sample.seed));
+        failing.dyn_sort_by_key(|sample| (sample.verdict != Verdict::Refuted, sample.seed));
         let outcome = loop {
             let Some(sample) = failing.first() else { break reviewed(ENUMERATED_SEED)? };
             let outcome = reviewed(sample.seed)?;
@@ -344,15 +345,15 @@ impl Trial {
             }
             failing.remove(0);
         };
-        let highest = |figure: fn(&Came) -> f64| samples.iter().map(|it| figure(&it.figures)).fold(0.0, f64::max);
-        let affected: BTreeSet<&String> = failing.iter().flat_map(|sample| &sample.affected).collect();
+        let highest = |figure: fn(&Came) -> f64| samples.iter().map(|it| figure(&it.metrics)).fold(0.0, f64::max);
+        let affected: BTreeSet<&String> = failing.iter().flat_map(|sample| &sample.affected_workloads).collect();
         Ok(Trial {
             verdict: outcome.verdict,
             seed: outcome.seed,
             figures: Came {
                 seeds: samples.len() as u64,
                 failing: failing.len() as u64,
-                lost: samples.iter().map(|sample| sample.figures.lost).sum(),
+                lost: samples.iter().map(|sample| sample.metrics.lost).sum(),
                 exposed_s: highest(|it| it.exposed_s),
                 seconds: highest(|it| it.seconds),
                 extra_node_hours: highest(|it| it.extra_node_hours),
@@ -365,12 +366,12 @@ impl Trial {
     }
 }
 
-/// What to do for a change that concerns no Kubernetes object of the input.
+/// The instruction for applying a change by hand, if it concerns no Kubernetes object of the input.
 fn manual_instruction(change: &Needed, strategy: &str) -> String {
     let value = change.value.trim_matches('"');
     let setting = |key: &str| {
         let mut entries: Vec<_> = CATALOG.iter().map(|it| it.entry).collect();
-        entries.cold_sort_by_key(|entry| entry.name != strategy);
+        entries.dyn_sort_by_key(|entry| entry.name != strategy);
         let about = |setting: &Setting| format!(" {}", setting.about);
         entries.iter().flat_map(|entry| entry.settings).find(|it| it.key == key).map(about).unwrap_or_default()
     };

@@ -29,13 +29,13 @@ use crate::world::ids::AppId;
 /// The most splitting levels for a workload's Ready pods. More would cost more runs than they save.
 const MAX_SPLITTING_LEVELS: u32 = 12;
 /// The highest expected number of faults per upgrade for which each number of faults is sampled separately.
-const EXPECTED_FAULTS_MAX: f64 = 1.0;
+const MAX_MEAN_FAULTS_FOR_COUNT_SAMPLING: f64 = 1.0;
 /// The highest number of faults that is sampled. Higher numbers have a probability below 1e-14.
-const FAULTS_MAX: u32 = 16;
+const MAX_SAMPLED_FAULT_COUNT: u32 = 16;
 /// Higher numbers of faults are not sampled once their probability is below this share of the upper limit. That
 /// probability is added to the upper limit instead.
-const NEGLIGIBLE_SHARE: f64 = 0.01;
-/// Runs between two progress reports.
+const NEGLIGIBLE_PROBABILITY_SHARE: f64 = 0.01;
+/// The number of simulation runs between two progress reports.
 const RUNS_PER_BATCH: u64 = 512;
 
 /// The rare event to estimate, which also defines how far a run is from that event.
@@ -68,7 +68,7 @@ pub enum NoDistance {
     /// The name matches no event or workload.
     #[error("unknown event `{name}`: expected `etcd-quorum`, or `ready:` followed by a workload name")]
     Unknown {
-        /// The unknown name.
+        /// The event name that was not recognized.
         name: String,
         /// The most similar valid event name, if any.
         nearest: Option<String>,
@@ -106,16 +106,16 @@ impl Distance {
         }
     }
 
-    /// The distance of a healthy cluster from the event.
+    /// How far a healthy cluster is from the rare event: the number of etcd members or pods that must fail.
     fn for_healthy_cluster(self, scenario: &Scenario) -> u32 {
         match self {
-            // The failure tolerance, plus the member whose failure breaks quorum.
+            // The number of etcd members that must fail for quorum to be lost.
             Distance::EtcdQuorum => (scenario.spec.control_plane.replicas - 1) / 2 + 1,
             Distance::ReadyPods(app) => scenario.spec.apps[app].replicas,
         }
     }
 
-    /// The smallest distance from the event that the run has reached so far.
+    /// The closest that the run has come to the rare event so far, as the number of further failures needed.
     fn smallest_reached_in_run(self, run: &Simulation) -> u32 {
         match self {
             Distance::EtcdQuorum => u32::try_from(run.fewest_spare_members() + 1).unwrap_or(0),
@@ -129,9 +129,10 @@ impl Distance {
 pub struct LevelFigures {
     /// A description of the level, such as `ready pods: 1`.
     pub what: String,
-    /// The number of runs that attempted this level, over all replicates.
+    /// The number of runs for this splitting level or number of faults, over all replicates.
     pub runs: u64,
-    /// The number of runs that reached this level.
+    /// The number of runs that reached this splitting level or, for a number of faults, in which the rare event
+    /// occurred.
     pub reached: u64,
 }
 
@@ -144,7 +145,7 @@ pub struct RareFound {
     pub scenario: ScenarioId,
     /// Version of the simulation model.
     pub model_version: &'static str,
-    /// A description of the event.
+    /// A description of the rare event, such as `etcd loses quorum`.
     pub of: String,
     /// The probability that the event occurs before the upgrade ends or the simulated time limit is reached.
     #[serde(serialize_with = "probability::serialize")]
@@ -176,23 +177,24 @@ pub enum Estimator {
     Splitting,
 }
 
-/// An estimate, and how it was obtained.
+/// The estimated probability of a rare event, and the method that produced it.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct RareEstimate {
-    /// The estimate.
+    /// The estimated probability of the rare event, with its confidence interval.
     #[serde(flatten)]
     pub found: RareFound,
-    /// The method.
+    /// The method by which the probability was estimated.
     pub estimator: Estimator,
 }
 
 /// Adapts a scenario and a rare event to the multilevel splitting algorithm.
 struct MultilevelSplittingModel<'a> {
     plan: &'a Scenario,
-    distance: Distance,
-    /// The distance from the rare event, such as the number of Ready pods, at each splitting level. Descends to 0.
-    levels: Vec<u32>,
+    distance_metric: Distance,
+    /// For each level of multilevel splitting, the distance from the rare event, such as the number of Ready pods.
+    /// Descends to 0.
+    level_thresholds: Vec<u32>,
     stop: &'a std::sync::atomic::AtomicBool,
 }
 
@@ -201,7 +203,7 @@ impl Rare for MultilevelSplittingModel<'_> {
     type Error = Failed;
 
     fn levels(&self) -> usize {
-        self.levels.len()
+        self.level_thresholds.len()
     }
 
     fn begin(&self, luck: u64) -> Result<Simulation, Failed> {
@@ -215,9 +217,9 @@ impl Rare for MultilevelSplittingModel<'_> {
         if level > 1 {
             state.reseed_faults(luck);
         }
-        let (near, seed) = (self.levels[level - 1], state.seed());
+        let (near, seed) = (self.level_thresholds[level - 1], state.seed());
         let reached = catch_run_failure(seed, Vec::new, || {
-            state.reach(self.plan, |run| self.distance.smallest_reached_in_run(run) <= near)
+            state.reach(self.plan, |run| self.distance_metric.smallest_reached_in_run(run) <= near)
         })?;
         reached.ok_or(Failed::Limit { events: self.plan.limits.events, seed })
     }
@@ -243,11 +245,11 @@ pub fn rare(plan: &Scenario, ask: &RareAsk, work: &mut Work<'_>) -> Result<RareF
 pub fn estimate(plan: &Scenario, ask: &RareAsk, work: &mut Work<'_>) -> Result<RareEstimate, Failed> {
     let runner = BatchRunner::new(work)?;
     let rates = FaultRates::for_scenario(plan, &runner)?;
-    let (estimator, figures) = match rates.expected_faults() <= EXPECTED_FAULTS_MAX {
+    let (estimator, figures) = match rates.expected_faults() <= MAX_MEAN_FAULTS_FOR_COUNT_SAMPLING {
         true => (Estimator::ByFaultCount, estimate_by_fault_count(&rates, ask, &runner)?),
         false => (Estimator::Splitting, estimate_by_splitting(plan, ask, &runner)?),
     };
-    Ok(RareEstimate { found: build_result(plan, ask, figures), estimator })
+    Ok(RareEstimate { found: build_rare_event_result(plan, ask, figures), estimator })
 }
 
 /// A probability estimate, from sampling by fault count or from splitting.
@@ -262,7 +264,7 @@ struct FaultRates<'a> {
     plan: &'a Scenario,
     period: Span,
     /// The expected number of arrivals of each of the scenario's faults in the period.
-    arrivals: Vec<f64>,
+    expected_arrivals: Vec<f64>,
 }
 
 impl<'a> FaultRates<'a> {
@@ -272,19 +274,19 @@ impl<'a> FaultRates<'a> {
         let watch = Watch { stop: Some(runner.stop_flag()), ..Watch::default() };
         let length =
             Span::nanos(to_nanos(catch_run_failure(1, Vec::new, || sim::run(&quiet, 1, watch))?.outcome.sim_seconds));
-        // Other seeds take an estimated tenth longer, and a fault can hold the upgrade up. Any period gives an unbiased
-        // estimate, because later faults arrive at random as usual.
+        // Extend the period: other seeds take an estimated 10% longer, and a fault can delay the upgrade. Any period
+        // gives an unbiased estimate, because later faults arrive at random as usual.
         let delay = plan.faults.iter().filter_map(|fault| fault.lasting).max().unwrap_or_default();
         let period = (length * 11 / 10 + delay).min(plan.spec.horizon);
         let arrivals = plan.faults.iter().map(|fault| match fault.trigger {
             Trigger::Every(mean) => period.as_secs_f64() / mean.as_secs_f64(),
             Trigger::At(_) | Trigger::Phase { .. } => 0.0,
         });
-        Ok(FaultRates { plan, period, arrivals: arrivals.collect() })
+        Ok(FaultRates { plan, period, expected_arrivals: arrivals.collect() })
     }
 
     fn expected_faults(&self) -> f64 {
-        self.arrivals.iter().sum()
+        self.expected_arrivals.iter().sum()
     }
 
     /// Whether the event occurs in a run with exactly `faults` arrivals in the period.
@@ -292,7 +294,7 @@ impl<'a> FaultRates<'a> {
         let arrival = |ordinal: u32| {
             let mut draw = Draws::new(seed, 1).at(0, Name::new("arrival").part(faults.into()), ordinal.into());
             let mut pick = draw.unit() * self.expected_faults();
-            let fault = self.arrivals.iter().position(|expected| {
+            let fault = self.expected_arrivals.iter().position(|expected| {
                 pick -= expected;
                 pick < 0.0
             });
@@ -319,7 +321,7 @@ fn estimate_by_fault_count(
     let weight = |faults| poisson_pmf(rates.expected_faults(), faults);
     let (most, stop, mut risk) =
         (request.effort.saturating_mul(request.replicates), runner.stop_flag(), 1.0 - request.confidence);
-    for faults in 0..=FAULTS_MAX {
+    for faults in 0..=MAX_SAMPLED_FAULT_COUNT {
         // Give fewer runs to a number of faults that can add little to the estimated probability.
         let share = if faults == 0 { 0.0 } else { (weight(faults) / figures.interval.high).min(1.0) };
         let runs = ((most as f64 * share) as u64).max(request.effort);
@@ -336,8 +338,8 @@ fn estimate_by_fault_count(
             }
         }
         figures.levels.push(LevelFigures { what: count_phrase(faults, "fault"), runs, reached });
-        // Sampling cannot bound the fault-free probability this low, so it counts only if the event was observed. The
-        // report says so.
+        // Too few runs are sampled to bound the probability without faults tightly, so include that case only if the
+        // rare event occurred in it. The report states this limitation.
         if faults > 0 || reached > 0 {
             // Halve the error probability for each interval, so that all intervals hold simultaneously.
             risk /= 2.0;
@@ -346,8 +348,8 @@ fn estimate_by_fault_count(
             figures.interval.low += weight(faults) * share.low;
             figures.interval.high += weight(faults) * share.high;
         }
-        let more: f64 = (faults + 1..=2 * FAULTS_MAX).map(weight).sum();
-        if more <= NEGLIGIBLE_SHARE * figures.interval.high || faults == FAULTS_MAX {
+        let more: f64 = (faults + 1..=2 * MAX_SAMPLED_FAULT_COUNT).map(weight).sum();
+        if more <= NEGLIGIBLE_PROBABILITY_SHARE * figures.interval.high || faults == MAX_SAMPLED_FAULT_COUNT {
             figures.interval.high = (figures.interval.high + more).min(1.0);
             break;
         }
@@ -361,7 +363,12 @@ fn estimate_by_splitting(
     runner: &BatchRunner<'_, '_>,
 ) -> Result<ProbabilityEstimate, Failed> {
     let levels = splitting_level_distances(request.distance.for_healthy_cluster(plan));
-    let course = MultilevelSplittingModel { plan, distance: request.distance, levels, stop: runner.stop_flag() };
+    let course = MultilevelSplittingModel {
+        plan,
+        distance_metric: request.distance,
+        level_thresholds: levels,
+        stop: runner.stop_flag(),
+    };
     let seeds: Vec<u64> = (1..=request.replicates).collect();
     let mut replicates: Vec<Replicate> = Vec::new();
     for batch in seeds.chunks(runner.thread_count().max(1) * 2) {
@@ -370,7 +377,7 @@ fn estimate_by_splitting(
             replicates.push(one?);
         }
     }
-    let estimate = splitting::estimate(&replicates, course.levels.len(), request.confidence);
+    let estimate = splitting::estimate(&replicates, course.level_thresholds.len(), request.confidence);
     let figures = |(near, passed): (&u32, &Passed)| LevelFigures {
         what: match (request.distance, near) {
             (Distance::EtcdQuorum, 0) => "etcd quorum lost".to_owned(),
@@ -380,7 +387,7 @@ fn estimate_by_splitting(
         runs: passed.runs,
         reached: passed.reached,
     };
-    let levels = course.levels.iter().zip(&estimate.levels).map(figures).collect();
+    let levels = course.level_thresholds.iter().zip(&estimate.levels).map(figures).collect();
     Ok(ProbabilityEstimate { probability: estimate.mean, interval: estimate.interval, levels })
 }
 
@@ -390,8 +397,8 @@ fn splitting_level_distances(healthy_distance: u32) -> Vec<u32> {
     (1..=count).map(|level| healthy_distance - healthy_distance * level / count.max(1)).collect()
 }
 
-fn build_result(plan: &Scenario, request: &RareAsk, figures: ProbabilityEstimate) -> RareFound {
-    let ProbabilityEstimate { probability, interval: Interval { low, high }, levels } = figures;
+fn build_rare_event_result(plan: &Scenario, request: &RareAsk, estimated: ProbabilityEstimate) -> RareFound {
+    let ProbabilityEstimate { probability, interval: Interval { low, high }, levels } = estimated;
     RareFound {
         schema: 1,
         scenario: ScenarioId { name: plan.name.clone(), hash: plan.hash.clone() },
@@ -409,7 +416,7 @@ fn build_result(plan: &Scenario, request: &RareAsk, figures: ProbabilityEstimate
         verdict: match request.bound {
             Some(bound) if low > bound => Verdict::Refuted,
             Some(bound) if high > bound => Verdict::Undecided,
-            // The event was never observed, so there is an upper limit but no estimate.
+            // The rare event never occurred in any run, so its probability has an upper limit but no estimate.
             None if probability == 0.0 => Verdict::Undecided,
             Some(_) | None => Verdict::Holds,
         },

@@ -17,7 +17,7 @@ use super::explore::sampled::Sampled;
 use super::explore::singles::{Alike, Singles};
 use super::minimize::counterexample::Counterexample;
 use super::stored::tally::Tally;
-use crate::base::{ColdSort, Span};
+use crate::base::{DynSort, Span};
 use crate::sim::caveats::Caveats;
 use crate::sim::outcome::{LIMIT, ScenarioId, Verdict};
 use crate::statistics::sequential::{Decision, confidence_sequence};
@@ -27,7 +27,7 @@ use crate::statistics::{Interval, sequential::Count};
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Proof {
-    /// Version of this format.
+    /// The version of the proof's JSON format.
     pub schema: u32,
     /// The scenario that was tested.
     pub scenario: ScenarioId,
@@ -78,7 +78,7 @@ pub struct Proof {
     /// and residual risks may then be incomplete.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub stopped_after_screening: bool,
-    /// Whether the search began with such a sample. The proof certificate records it.
+    /// Whether the search began with a screening sample of the single faults. The proof certificate records this.
     #[serde(skip)]
     pub(super) was_screened: bool,
     /// The smallest run found that refutes the plan.
@@ -167,7 +167,7 @@ impl QuietDay {
                 (ordinary.in_upgrade.saturating_sub(ordinary.exposed), day)
             })
             .collect();
-        all.cold_sort_by_key(|(more, _)| std::cmp::Reverse(*more));
+        all.dyn_sort_by_key(|(more, _)| std::cmp::Reverse(*more));
         all.into_iter().map(|(_, day)| day).collect()
     }
 }
@@ -177,7 +177,7 @@ impl QuietDay {
 pub struct HeldTo {
     /// The number of injected faults.
     pub faults: u32,
-    /// Whether the objective comes from the scenario rather than from the default.
+    /// Whether the scenario sets the objective itself, rather than using the default objective.
     pub own: bool,
     /// The objective's conditions in words.
     pub says: Vec<String>,
@@ -187,9 +187,9 @@ pub struct HeldTo {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Method {
-    /// Systematically, from a defined set of fault injections.
+    /// Runs were chosen systematically, from a defined set of fault injections.
     Enumerated,
-    /// At random, until a sequential test decides.
+    /// Runs were sampled at random, until a sequential test decided.
     Sampled,
 }
 
@@ -216,7 +216,7 @@ pub struct Stage {
     pub aimed: u64,
     /// The stride: only every n-th injection point was used. 1 means all.
     pub every: u64,
-    /// The number of possible fault injections before any reduction.
+    /// The number of possible fault injections, before any are skipped as equivalent or by the stride.
     pub placements_before: Option<u64>,
     /// The injections that were skipped as equivalent. `None` if every injection was run to the end.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -235,7 +235,7 @@ pub struct Stage {
 }
 
 impl Stage {
-    /// The stage for enumerated single faults.
+    /// Builds the proof stage that summarizes the enumerated single faults.
     pub fn singles(found: Singles) -> Stage {
         let before = found.instants * found.aimed;
         Stage {
@@ -260,7 +260,7 @@ impl Stage {
         Stage { rate: None, ..Stage::sampled(Sampled { faults: 1, tally, decision: None }, aimed, 0.5) }
     }
 
-    /// The stage for enumerated pairs of faults.
+    /// Builds the proof stage that summarizes the enumerated pairs of faults.
     pub fn pairs(found: Pairs) -> Stage {
         Stage {
             faults: 2,
@@ -278,7 +278,7 @@ impl Stage {
         }
     }
 
-    /// The stage for randomly sampled seeds.
+    /// Builds the proof stage that summarizes runs on randomly sampled seeds.
     pub fn sampled(found: Sampled, aimed: u64, confidence: f64) -> Stage {
         let count = Count { failed: found.tally.refuted, runs: found.tally.runs };
         let Interval { low, high } = confidence_sequence(count, confidence);

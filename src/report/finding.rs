@@ -62,7 +62,7 @@ pub fn finding(outcome: &Outcome) -> String {
     }
 }
 
-/// Counts the failed requests of synthetic probes, which no check judges.
+/// A note with the number of failed synthetic probe requests, which do not affect the verdict. `None` if none failed.
 fn failed_probes_note(outcome: &Outcome) -> Option<String> {
     let failed: u64 = outcome.probes.values().flat_map(|targets| targets.values()).map(|probe| probe.failed).sum();
     (failed > 0).then(|| format!("{} failed (not judged)", counted(failed, "probe request")))

@@ -8,7 +8,7 @@ use serde_json::ser::{Formatter, PrettyFormatter, Serializer};
 use crate::config::is_unsafe;
 
 /// Decimal places of a float. Times are in seconds, so this gives microsecond precision.
-const DECIMALS: usize = 6;
+const FLOAT_DECIMAL_PLACES: usize = 6;
 
 /// Serializes an outcome or any other result as JSON, with a trailing newline.
 ///
@@ -68,7 +68,7 @@ impl Formatter for RoundingFormatter {
 
 /// Formats a float with one to six decimals, so that it never looks like an integer: `12.5`, `0.0`, `0.333333`.
 fn format_float(value: f64) -> String {
-    let text = format!("{value:.DECIMALS$}");
+    let text = format!("{value:.FLOAT_DECIMAL_PLACES$}");
     let short = text.trim_end_matches('0');
     let short = if short.ends_with('.') { &text[..=short.len()] } else { short };
     if short == "-0.0" { "0.0".to_owned() } else { short.to_owned() }

@@ -45,16 +45,16 @@ pub fn wrapped(text: &str, room: usize) -> Vec<String> {
 }
 
 /// The extra indentation of continuation lines, in columns.
-const HANGING_INDENT: usize = 4;
+const HANGING_INDENT_COLUMNS: usize = 4;
 
 /// Escapes one line and preserves its spacing. If it is wider than `room` columns, wraps it with a hanging indent of
-/// `HANGING_INDENT` columns.
+/// `HANGING_INDENT_COLUMNS` columns.
 pub fn broken(text: &str, room: usize) -> Vec<String> {
     let safe = escaped(text);
     let (safe, words) = (safe.trim_end_matches(' '), safe.trim_matches(' '));
     // Indentation takes at most half of the line.
     let margin = (safe.len() - words.len()).min(room / 2);
-    let hanging = (margin + HANGING_INDENT).min(room / 2);
+    let hanging = (margin + HANGING_INDENT_COLUMNS).min(room / 2);
     let (mut lines, mut indent, mut rest) = (Vec::new(), margin, words);
     while indent + columns(rest) > room {
         let most = fitting_prefix_len(rest, room - indent);

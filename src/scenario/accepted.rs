@@ -30,7 +30,7 @@ pub enum Severity {
 
 impl Severity {
     /// The severities of the findings that `accept` can name.
-    const ACCEPTABLE: [Severity; 3] = [Severity::Blocks, Severity::Outage, Severity::Errors];
+    const ALLOWED_IN_ACCEPT_LIST: [Severity; 3] = [Severity::Blocks, Severity::Outage, Severity::Errors];
 
     /// The name in JSON, which is also the first part of a finding's id.
     pub const fn name(self) -> &'static str {
@@ -42,10 +42,10 @@ impl Severity {
         }
     }
 
-    /// Splits the id of a finding into its severity and its subject.
+    /// Splits a finding's id into its severity and the name of the object that the finding is about.
     pub(super) fn split_finding_id(id: &str) -> Option<(Severity, &str)> {
         let (name, subject) = id.split_once(':')?;
-        let mut all = Severity::ACCEPTABLE.into_iter().chain([Severity::Violation]);
+        let mut all = Severity::ALLOWED_IN_ACCEPT_LIST.into_iter().chain([Severity::Violation]);
         Some((all.find(|severity| severity.name() == name)?, subject))
     }
 }
@@ -72,7 +72,7 @@ pub(super) fn read_accepted_findings(
     }
     for (item, (severity, subject)) in ids {
         let (problem, help) = match subjects.get(subject) {
-            Some(apps) if Severity::ACCEPTABLE.contains(&severity) => {
+            Some(apps) if Severity::ALLOWED_IN_ACCEPT_LIST.contains(&severity) => {
                 accepted.extend(apps.iter().map(|app| (*app, severity)));
                 continue;
             }
@@ -100,8 +100,9 @@ pub(super) fn remove_accepted_drain_blockers(accepted: &AcceptedFindings, spec: 
     }
 }
 
-/// Removes whatever keeps a drain from evicting these workloads, as an operator would by hand during the upgrade.
-/// Otherwise the simulation would end at the first blocked eviction, and hide what happens on the remaining nodes.
+/// Removes the drain blockers of these workloads, such as PodDisruptionBudgets, as an administrator would during the
+/// upgrade. With the blockers, the simulation would end at the first blocked eviction and hide what happens on the
+/// remaining nodes.
 fn remove_eviction_blockers(spec: &mut Spec, layout: &mut ClusterLayout, apps: &BTreeSet<AppId>) {
     let allowed: Vec<u32> = spec.budgets.iter().map(|budget| spec.evictions_allowed(budget)).collect();
     let mut covered = BTreeSet::new();
@@ -109,7 +110,8 @@ fn remove_eviction_blockers(spec: &mut Spec, layout: &mut ClusterLayout, apps: &
         if !budget.apps.iter().any(|app| apps.contains(app)) {
             continue;
         }
-        // A PDB that allows evictions in principle was waiting for a pod that never becomes Ready.
+        // Remove the workload from a PDB that normally allows evictions: that PDB blocked only because a pod never
+        // becomes Ready.
         budget.apps.retain(|app| !apps.contains(app) || allowed == 0 && covered.insert(*app));
         budget.rule = BudgetRule::MaxUnavailable(IntOrPercent::Int(allowed.max(1)));
     }
@@ -129,23 +131,23 @@ fn remove_eviction_blockers(spec: &mut Spec, layout: &mut ClusterLayout, apps: &
     let hooks = layout.operators.eviction_hooks.iter_mut();
     hooks
         .filter(|hook| apps.contains(&spec.webhooks[hook.webhook].app))
-        .for_each(|hook| hook.answer = EvictionAnswer::Allow);
+        .for_each(|hook| hook.response = EvictionAnswer::Allow);
     spec.webhooks.iter_mut().filter(|webhook| apps.contains(&webhook.app)).for_each(|webhook| webhook.fails = false);
 }
 
 impl Scenario {
     /// Whether a workload's finding of this severity is accepted. Accepting an outage also accepts dropped requests.
     pub(crate) fn accepts_finding(&self, app: AppId, severity: Severity) -> bool {
-        self.accepted.contains(&(app, severity))
-            || severity == Severity::Errors && self.accepted.contains(&(app, Severity::Outage))
+        self.accepted_findings.contains(&(app, severity))
+            || severity == Severity::Errors && self.accepted_findings.contains(&(app, Severity::Outage))
     }
 
     /// The workloads and severities of the accepted findings.
     pub(crate) fn accepted_findings(&self) -> impl Iterator<Item = (AppId, Severity)> {
-        self.accepted.iter().copied()
+        self.accepted_findings.iter().copied()
     }
 
-    /// This scenario without whatever keeps a drain from evicting these workloads.
+    /// A copy of this scenario without the drain blockers, such as PodDisruptionBudgets, of the given workloads.
     pub(crate) fn without_eviction_blockers(&self, apps: &BTreeSet<AppId>) -> Scenario {
         let mut plan = self.clone();
         remove_eviction_blockers(Arc::make_mut(&mut plan.spec), Arc::make_mut(&mut plan.layout), apps);

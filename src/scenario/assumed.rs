@@ -8,17 +8,18 @@ use std::collections::BTreeMap;
 use serde_json::{Map, Value as Json, json};
 
 use super::context::{ReadContext, closed_object_schema};
-use crate::base::CollectMap;
+use crate::base::CollectBTreeMap;
 use crate::config::printed::printed_value;
 use crate::config::{Item, Place, Reader, SourceId, Table, Value, ValueKind};
 
 /// The top-level key of the `[assumed]` table.
-pub(crate) const ASSUMED: &str = "assumed";
+pub(crate) const ASSUMED_TABLE_KEY: &str = "assumed";
 /// The key, in an entry of `[assumed]`, that lists the workloads, client groups or node pools that have the assumed
 /// values.
-const SUBJECTS_KEY: &str = "of";
-/// The key of the `[strategy]` table. An assumed strategy is listed under this name, where others name a workload.
-const STRATEGY: &str = "strategy";
+const ASSUMPTION_APPLIES_TO_KEY: &str = "of";
+/// The key of the `[strategy]` table. In `[assumed]`, it also takes the place of a workload name for an assumed
+/// strategy.
+const STRATEGY_TABLE_KEY: &str = "strategy";
 
 /// A kind of value that an import may have to assume.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,28 +37,28 @@ pub(crate) enum AssumptionTopic {
     Replication(ReplicationTopic),
 }
 
-/// A value of a replicated application that a product profile may have to assume.
+/// A kind of setting of a replicated application, such as its failover time, that an import may have to assume.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ReplicationTopic {
-    CatchUp,
+    CatchUpTime,
     SwitchoverTime,
     FailoverTime,
     ClientRetry,
-    Copies,
+    DataCopies,
 }
 
-/// The names and descriptions of a [`ReplicationTopic`].
+/// The id, scenario keys and description of a [`ReplicationTopic`].
 pub(crate) struct ReplicationTopicInfo {
     pub(crate) id: &'static str,
     pub(crate) keys: &'static [&'static str; 1],
-    /// What the value is, as a noun phrase.
-    pub(crate) noun: &'static str,
+    /// A noun phrase that describes the assumed replication value in messages.
+    pub(crate) description: &'static str,
 }
 
 impl ReplicationTopic {
     pub(crate) const fn id_keys_and_noun(self) -> ReplicationTopicInfo {
         let (id, keys, noun) = match self {
-            ReplicationTopic::CatchUp => ("catch-up", &["catch_up"], "the time for a restarted member to catch up"),
+            ReplicationTopic::CatchUpTime => ("catch-up", &["catch_up"], "the time for a restarted member to catch up"),
             ReplicationTopic::SwitchoverTime => {
                 ("switchover-time", &["switchover_time"], "the time to hand over the leadership")
             }
@@ -65,9 +66,9 @@ impl ReplicationTopic {
                 ("failover-time", &["failover_time"], "the time to replace a lost leader")
             }
             ReplicationTopic::ClientRetry => ("client-retry", &["client_retry"], "the time for which clients retry"),
-            ReplicationTopic::Copies => ("copies", &["copies"], "the number of copies of the data"),
+            ReplicationTopic::DataCopies => ("copies", &["copies"], "the number of copies of the data"),
         };
-        ReplicationTopicInfo { id, keys, noun }
+        ReplicationTopicInfo { id, keys, description: noun }
     }
 }
 
@@ -83,11 +84,11 @@ impl AssumptionTopic {
         AssumptionTopic::StartUp,
         AssumptionTopic::KeepAlive,
         AssumptionTopic::RequestRate,
-        AssumptionTopic::Replication(ReplicationTopic::CatchUp),
+        AssumptionTopic::Replication(ReplicationTopic::CatchUpTime),
         AssumptionTopic::Replication(ReplicationTopic::SwitchoverTime),
         AssumptionTopic::Replication(ReplicationTopic::FailoverTime),
         AssumptionTopic::Replication(ReplicationTopic::ClientRetry),
-        AssumptionTopic::Replication(ReplicationTopic::Copies),
+        AssumptionTopic::Replication(ReplicationTopic::DataCopies),
     ];
 
     /// The name of this kind of assumed value: its key in `[assumed]`, and its `id` in JSON.
@@ -128,9 +129,10 @@ impl AssumptionTopic {
     /// each with its name in `[assumed]`.
     pub(crate) fn applicable_tables(self, root: &mut Table) -> Vec<(String, &mut Table)> {
         match self {
-            AssumptionTopic::Strategy => {
-                child_table_mut(root, STRATEGY).map(|table| (STRATEGY.to_owned(), table)).into_iter().collect()
-            }
+            AssumptionTopic::Strategy => child_table_mut(root, STRATEGY_TABLE_KEY)
+                .map(|table| (STRATEGY_TABLE_KEY.to_owned(), table))
+                .into_iter()
+                .collect(),
             AssumptionTopic::NodeCount | AssumptionTopic::NodeSize => {
                 let pools =
                     root.get_mut("node_pool").and_then(as_array_mut).into_iter().flatten().filter_map(as_table_mut);
@@ -163,7 +165,7 @@ pub(crate) struct AssumedValues {
     pub(crate) values: Vec<(&'static str, String)>,
     /// The workloads, client groups or node pools that have the assumed values; see
     /// [`AssumptionTopic::applicable_tables`]. Never empty.
-    pub(crate) of: Vec<String>,
+    pub(crate) applies_to: Vec<String>,
 }
 
 fn as_table_mut(value: &mut Value) -> Option<&mut Table> {
@@ -198,7 +200,7 @@ fn named_child_tables_mut<'t>(
 /// any source other than `file` is an override, and counts as set even if it equals the assumed one. Malformed entries
 /// are left for [`read_assumptions`] to report.
 pub(super) fn drop_overridden_assumptions(root: &mut Table, file: Option<SourceId>) {
-    let Some(mut assumed) = child_table_mut(root, ASSUMED).cloned() else { return };
+    let Some(mut assumed) = child_table_mut(root, ASSUMED_TABLE_KEY).cloned() else { return };
     let is_override = |value: &Value| matches!((value.place, file), (Place::At(from, _), Some(file)) if from != file);
     for topic in AssumptionTopic::ALL {
         let Some(entries) = assumed.get_mut(topic.id()).and_then(as_array_mut) else { continue };
@@ -215,34 +217,34 @@ pub(super) fn drop_overridden_assumptions(root: &mut Table, file: Option<SourceI
                     })
                 })
             };
-            match entry.get_mut(SUBJECTS_KEY).and_then(as_array_mut) {
+            match entry.get_mut(ASSUMPTION_APPLIES_TO_KEY).and_then(as_array_mut) {
                 Some(names) => {
                     names.retain(|name| as_str(name).is_none_or(is_unchanged));
                     !names.is_empty()
                 }
-                None => topic != AssumptionTopic::Strategy || is_unchanged(STRATEGY),
+                None => topic != AssumptionTopic::Strategy || is_unchanged(STRATEGY_TABLE_KEY),
             }
         });
     }
     assumed.entries.retain_mut(|(_, entries)| as_array_mut(entries).is_none_or(|entries| !entries.is_empty()));
-    if let Some(table) = child_table_mut(root, ASSUMED) {
+    if let Some(table) = child_table_mut(root, ASSUMED_TABLE_KEY) {
         *table = assumed;
     }
 }
 
 /// Whether an import has assumed the strategy, as opposed to the user choosing it.
 pub(super) fn is_strategy_assumed(root: &mut Table) -> bool {
-    child_table_mut(root, ASSUMED).is_some_and(|assumed| assumed.get(STRATEGY).is_some())
+    child_table_mut(root, ASSUMED_TABLE_KEY).is_some_and(|assumed| assumed.get(STRATEGY_TABLE_KEY).is_some())
 }
 
 /// Reads `[assumed]`, in the order of [`AssumptionTopic::ALL`].
 pub(super) fn read_assumptions(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<AssumedValues> {
     let Some(mut reader) = item.table() else { return Vec::new() };
-    ctx.page.write_table_header("[assumed]");
+    ctx.resolved_toml.write_table_header("[assumed]");
     let mut all = Vec::new();
     for topic in AssumptionTopic::ALL {
         let entries = reader.optional(topic.id());
-        ctx.page.write_key_if_set(topic.id(), &entries);
+        ctx.resolved_toml.write_key_if_set(topic.id(), &entries);
         all.extend(entries.tables().into_iter().map(|reader| read_assumption(topic, reader)));
     }
     reader.finish();
@@ -254,11 +256,17 @@ fn read_assumption(topic: AssumptionTopic, mut reader: Reader<'_>) -> AssumedVal
         topic.scenario_keys().iter().filter_map(|key| Some((*key, printed_value(reader.required(key).value()?))));
     let values = values.collect();
     let of = match topic == AssumptionTopic::Strategy {
-        true => vec![STRATEGY.to_owned()],
-        false => reader.required(SUBJECTS_KEY).items().iter().filter_map(Item::string).map(str::to_owned).collect(),
+        true => vec![STRATEGY_TABLE_KEY.to_owned()],
+        false => reader
+            .required(ASSUMPTION_APPLIES_TO_KEY)
+            .items()
+            .iter()
+            .filter_map(Item::string)
+            .map(str::to_owned)
+            .collect(),
     };
     reader.finish();
-    AssumedValues { topic, values, of }
+    AssumedValues { topic, values, applies_to: of }
 }
 
 /// Describes a kind of assumed value, for the JSON Schema.
@@ -274,7 +282,7 @@ const fn topic_description(topic: AssumptionTopic) -> &'static str {
         AssumptionTopic::StartUp => "how long a workload's pods take to start serving",
         AssumptionTopic::KeepAlive => "whether clients reuse connections and can safely resend requests",
         AssumptionTopic::RequestRate => "how many requests per second clients send to a workload",
-        AssumptionTopic::Replication(topic) => topic.id_keys_and_noun().noun,
+        AssumptionTopic::Replication(topic) => topic.id_keys_and_noun().description,
     }
 }
 
@@ -292,7 +300,7 @@ pub(super) fn assumptions_json_schema() -> Json {
             )
         };
         let mut keys: Vec<(&str, Json)> = topic.scenario_keys().iter().map(value).collect();
-        keys.extend((topic != AssumptionTopic::Strategy).then(|| (SUBJECTS_KEY, of.clone())));
+        keys.extend((topic != AssumptionTopic::Strategy).then(|| (ASSUMPTION_APPLIES_TO_KEY, of.clone())));
         let required: Vec<&str> = keys.iter().map(|(key, _)| *key).collect();
         let entry = closed_object_schema(keys.into_iter().collect(), &required);
         (topic.id().to_owned(), json!({ "type": "array", "items": entry, "description": about }))

@@ -29,7 +29,7 @@ pub(super) struct ValidationInput<'g, 'a> {
     pub(super) pools: &'g [ParsedPool],
     pub(super) apps: &'g [ParsedApp<'a>],
     pub(super) strategy: &'g Chosen,
-    pub(super) plane: ControlPlaneHosting,
+    pub(super) control_plane_hosting: ControlPlaneHosting,
 }
 
 /// Runs all cross-table checks and reports their errors and warnings.
@@ -43,7 +43,7 @@ pub(super) fn run_cross_table_checks(check_input: &ValidationInput<'_, '_>, prob
     ControlPlaneHosting::check_plan_matches_hosting(
         check_input.strategy,
         &check_input.spec.control_plane,
-        check_input.cluster.target,
+        check_input.cluster.target_version,
         problems,
     );
     for app in check_input.apps {
@@ -94,7 +94,13 @@ fn check_size_limits(check_input: &ValidationInput<'_, '_>, problems: &Diagnosti
     let nodes = check_input.pools.iter().map(|pool| u64::from(pool.spec.count)).sum::<u64>();
     let largest_pool = check_input.pools.iter().max_by_key(|pool| pool.spec.count);
     let masters = u64::from(check_input.spec.control_plane.replicas);
-    cap("nodes", "MAX_NODES", nodes + masters, MAX_NODES, largest_pool.map_or(Place::Nowhere, |pool| pool.count));
+    cap(
+        "nodes",
+        "MAX_NODES",
+        nodes + masters,
+        MAX_NODES,
+        largest_pool.map_or(Place::Nowhere, |pool| pool.count_location),
+    );
     let pods = check_input.apps.iter().map(|app| u64::from(app.spec.replicas)).sum();
     let largest_app = check_input.apps.iter().max_by_key(|app| app.spec.replicas);
     cap(
@@ -134,7 +140,7 @@ fn check_target_version(check_input: &ValidationInput<'_, '_>, problems: &Diagno
         }
         (Target::Needed, false) | (Target::Ignored, true) | (Target::Welcome, _) => return,
     };
-    problems.report(Problem::warning(code::VALUE, message, check_input.cluster.target));
+    problems.report(Problem::warning(code::VALUE, message, check_input.cluster.target_version));
 }
 
 /// Reports the settings that the real upgrade tool rejects or ignores, in `[strategy]` and in each node pool.
@@ -175,7 +181,7 @@ fn check_workload_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
         problems.report(Problem::warning(code::VALUE, message, app.source_location_of_key("pre_stop")).help(help));
     }
     let skewed = matches!(spec.spread, Spread::Hosts(_) | Spread::Zones(_));
-    // Do not warn about the default of 1, which `check --resolved` writes out for every workload.
+    // Do not warn about the default `max_skew` of 1, which `check --resolved` writes out for every workload.
     if let (Some(place), false, 2..) =
         (app.fields.location_if_set("max_skew"), skewed, app.fields.values.count("max_skew"))
     {
@@ -186,12 +192,13 @@ fn check_workload_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
     let zero = |bound| matches!(bound, IntOrPercent::Int(0) | IntOrPercent::Percent(0));
     let (surge, unavailable) = (zero(spec.rollout.max_surge), zero(spec.rollout.max_unavailable));
     if surge && unavailable && !spec.is_stateful() {
-        let message = format!("`{}.rollout`: max_surge and max_unavailable cannot both be 0", app.header);
+        let message = format!("`{}.rollout`: max_surge and max_unavailable cannot both be 0", app.table_header);
         problems.report(Problem::error(code::VALUE, message, app.place));
     }
     // Source: kubernetes pkg/apis/apps/validation, ValidateRollingUpdateDaemonSet.
     if spec.is_daemon() && !surge && !unavailable {
-        let message = format!("`{}.rollout`: a DaemonSet can set max_surge only if max_unavailable is 0", app.header);
+        let message =
+            format!("`{}.rollout`: a DaemonSet can set max_surge only if max_unavailable is 0", app.table_header);
         problems.report(Problem::error(code::VALUE, message, app.place));
     }
     check_kind_specific_settings(app, problems);
@@ -211,7 +218,8 @@ fn check_bare_pods_and_jobs(app: &ParsedApp<'_>, problems: &Diagnostics) {
         (spec.hpa.is_some(), "hpa", "cannot be autoscaled"),
     ] {
         if given {
-            let message = format!("`{}.{key}` is not allowed: `{}` is {who}, which {what}", app.header, spec.name);
+            let message =
+                format!("`{}.{key}` is not allowed: `{}` is {who}, which {what}", app.table_header, spec.name);
             problems.report(Problem::error(code::VALUE, message, app.source_location_of_key(key)));
         }
     }
@@ -233,7 +241,7 @@ fn check_kind_specific_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
     let spec = &app.spec;
     let idle = |key: &str, of: &str| {
         if let Some(place) = app.fields.location_if_set(key) {
-            let message = format!("`{}.{key}` has no effect: it applies only to a {of}", app.header);
+            let message = format!("`{}.{key}` has no effect: it applies only to a {of}", app.table_header);
             problems.report(Problem::warning(code::VALUE, message, place));
         }
     };
@@ -241,14 +249,15 @@ fn check_kind_specific_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
         idle("pod_management", "StatefulSet");
     }
     if spec.is_kube_proxy && !(spec.is_daemon() && spec.host_network) {
-        let message = format!("`{}`: the kube-proxy add-on must be a DaemonSet with `host_network = true`", app.header);
+        let message =
+            format!("`{}`: the kube-proxy add-on must be a DaemonSet with `host_network = true`", app.table_header);
         problems.report(Problem::error(code::VALUE, message, app.source_location_of_key("addon")));
     }
     if spec.is_cni && !(spec.host_network && spec.kind == WorkloadKind::DaemonSet { everywhere: true }) {
         let message = format!(
             "`{}`: a CNI plugin must be a DaemonSet with `host_network = true` and `tolerate_all = true`, because a \
              node without it never becomes Ready",
-            app.header
+            app.table_header
         );
         problems.report(Problem::error(code::VALUE, message, app.source_location_of_key("addon")));
     }
@@ -258,7 +267,7 @@ fn check_kind_specific_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
     }
     if let Some(place) = app.fields.location_if_set("replicas") {
         let message =
-            format!("`{}.replicas` has no effect: a DaemonSet runs one pod on each eligible node", app.header);
+            format!("`{}.replicas` has no effect: a DaemonSet runs one pod on each eligible node", app.table_header);
         problems.report(Problem::warning(code::VALUE, message, place));
     }
     if spec.host_port && !matches!(spec.rollout.max_surge, IntOrPercent::Int(0) | IntOrPercent::Percent(0)) {
@@ -290,7 +299,7 @@ fn check_workload_is_reachable(check_input: &ValidationInput<'_, '_>, app: &Pars
         problems.report(Problem::warning(code::VALUE, message, app.source_location_of_key("replicas")));
     }
     let to_nodes = spec.balancer.as_ref().is_some_and(|balancer| !balancer.to_pods);
-    // Control-plane nodes that run workloads can announce an address themselves.
+    // Control-plane nodes that run workloads can announce the Service's address themselves (layer 2 mode).
     let is_announced = app.network.has_l2_announcement() && check_input.spec.control_plane.schedulable;
     if to_nodes && !is_announced && !check_input.pools.iter().any(|pool| pool.spec.in_load_balancer) {
         let message = format!("the load balancer of workload `{}` has no target nodes", spec.name);

@@ -21,12 +21,12 @@ pub(super) struct ReadContext<'a> {
     /// Collects errors and warnings.
     pub(super) problems: &'a Diagnostics,
     /// Custom strategies, fault kinds and invariants that the calling program defines.
-    pub(super) own: &'a Own,
+    pub(super) custom_catalog: &'a Own,
     /// The resolved scenario, with all defaults filled in, which is written as the tables are read.
-    pub(super) page: ResolvedTomlWriter,
+    pub(super) resolved_toml: ResolvedTomlWriter,
     /// The cloud provider that the strategy or the managed control plane implies, if any.
     pub(super) cloud: Option<Cloud>,
-    /// The name in `[strategy]`, which is read after the node pools.
+    /// The strategy name from `[strategy]`, stored here because the node pools are read before that table.
     pub(super) strategy: Option<String>,
     /// Whether kOps created the cluster.
     pub(super) is_kops: bool,

@@ -41,7 +41,7 @@ impl Gap {
 /// Reads the `[[gap]]` tables (input that is not simulated), and marks those that `accept` names.
 pub(super) fn read_gaps(ctx: &mut ReadContext<'_>, root: &mut Reader<'_>) -> Vec<Gap> {
     let accept = root.optional("accept");
-    ctx.page.write_key_if_set("accept", &accept);
+    ctx.resolved_toml.write_key_if_set("accept", &accept);
     let mut gaps: Vec<Gap> = root.optional("gap").tables().into_iter().map(|table| read_gap(ctx, table)).collect();
     let known: BTreeSet<&str> = gaps.iter().map(|gap| gap.id.as_str()).collect();
     let accepted: BTreeSet<&str> =
@@ -53,14 +53,14 @@ pub(super) fn read_gaps(ctx: &mut ReadContext<'_>, root: &mut Reader<'_>) -> Vec
 }
 
 fn read_gap(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>) -> Gap {
-    ctx.page.write_table_header("[[gap]]");
+    ctx.resolved_toml.write_table_header("[[gap]]");
     let [id, message, fix] = ["id", "message", "fix"].map(|key| {
         let item = reader.required(key);
-        ctx.page.write_key_if_set(key, &item);
+        ctx.resolved_toml.write_key_if_set(key, &item);
         item.string().unwrap_or_default().to_owned()
     });
     let location = reader.optional("location");
-    ctx.page.write_key_if_set("location", &location);
+    ctx.resolved_toml.write_key_if_set("location", &location);
     reader.finish();
     Gap { id, message, fix, location: location.string().map(str::to_owned), accepted: false }
 }
@@ -76,7 +76,8 @@ fn validate_accepted_gap_or_finding<'a>(
     if known_ids.contains(id) || super::Severity::split_finding_id(id).is_some() {
         return Some(id);
     }
-    // A product profile may simulate a custom resource that was a gap when its id was accepted.
+    // Only warn about an `operator:` id that is not in the input: built-in support for that operator may now simulate a
+    // custom resource that was unsimulated when the user accepted the id.
     if id.starts_with("operator:") && nearest(id, known_ids.iter().copied()).is_none() {
         let message = format!("`{id}` is not a gap of this input, so accepting it has no effect");
         ctx.problems.report(Problem::warning(code::UNKNOWN_CHOICE, message, item.place()).help("remove the id"));

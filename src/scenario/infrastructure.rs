@@ -11,11 +11,11 @@ use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Key, Override, Place, Table, Value, ValueKind};
 use crate::strategy::managed::ManagedProvider;
 
-const MANAGED_KEY_PATH: [&str; 3] = ["cluster", "control_plane", cloud::KEY];
+const MANAGED_CONTROL_PLANE_KEY_PATH: [&str; 3] = ["cluster", "control_plane", cloud::MANAGED_CONTROL_PLANE_KEY];
 
 /// The strategies that work on any cluster. All other strategies belong to a provider or install their own control
 /// plane.
-const PORTABLE_STRATEGIES: [&str; 11] = [
+const PROVIDER_INDEPENDENT_STRATEGIES: [&str; 11] = [
     "karpenter-drift",
     "karpenter-expiration",
     "blue-green-manual",
@@ -33,7 +33,7 @@ const PORTABLE_STRATEGIES: [&str; 11] = [
 /// Returns a note for the report on each such strategy.
 pub(super) fn apply_common_cloud_provider(base: &Scenario, variants: &mut [&mut Table]) -> Vec<String> {
     let name = |root: &Table| cloud::strategy_name(root).unwrap_or_default().to_owned();
-    let is_portable = |root: &Table| PORTABLE_STRATEGIES.contains(&name(root).as_str());
+    let is_portable = |root: &Table| PROVIDER_INDEPENDENT_STRATEGIES.contains(&name(root).as_str());
     let provider = |root: &Table| {
         let is_managed = base.own.find_strategy(&name(root)).is_ok_and(|strategy| strategy.hides_etcd);
         ManagedProvider::of_strategy(&name(root)).or(is_managed.then_some(ManagedProvider::Other))
@@ -59,7 +59,7 @@ pub(super) fn apply_common_cloud_provider(base: &Scenario, variants: &mut [&mut 
         notes.insert(format!(
             "{} runs on {cluster} ({}={})",
             name(root),
-            MANAGED_KEY_PATH.join("."),
+            MANAGED_CONTROL_PLANE_KEY_PATH.join("."),
             printed_value(&value)
         ));
         set_managed_control_plane_key(root, value);
@@ -69,8 +69,9 @@ pub(super) fn apply_common_cloud_provider(base: &Scenario, variants: &mut [&mut 
 
 /// Sets `cluster.control_plane.managed` to the provider of a strategy with a managed control plane, unless it is set.
 pub(super) fn set_managed_provider_if_unset(root: &mut Table, strategy_name: &str) {
-    let named =
-        cloud::PROVIDERS.iter().find(|(_, provider)| Some(*provider) == ManagedProvider::of_strategy(strategy_name));
+    let named = cloud::MANAGED_PROVIDERS_BY_NAME
+        .iter()
+        .find(|(_, provider)| Some(*provider) == ManagedProvider::of_strategy(strategy_name));
     let kind = named.map_or(ValueKind::Bool(true), |(name, _)| ValueKind::String((*name).to_owned()));
     if !sets_managed_control_plane_key(root) {
         set_managed_control_plane_key(root, Value { kind, place: Place::Nowhere });
@@ -78,7 +79,7 @@ pub(super) fn set_managed_provider_if_unset(root: &mut Table, strategy_name: &st
 }
 
 fn set_managed_control_plane_key(root: &mut Table, value: Value) {
-    let keys = MANAGED_KEY_PATH.map(|key| Key { name: key.to_owned(), place: Place::Nowhere });
+    let keys = MANAGED_CONTROL_PLANE_KEY_PATH.map(|key| Key { name: key.to_owned(), place: Place::Nowhere });
     Override::from_keys(&keys.each_ref(), value).apply(root, &[], &Diagnostics::new());
 }
 
@@ -98,7 +99,7 @@ fn common_cloud_provider(
 }
 
 fn sets_managed_control_plane_key(root: &Table) -> bool {
-    let [cluster, plane, key] = MANAGED_KEY_PATH;
+    let [cluster, plane, key] = MANAGED_CONTROL_PLANE_KEY_PATH;
     child_table(root, cluster)
         .and_then(|cluster| child_table(cluster, plane))
         .is_some_and(|plane| plane.get(key).is_some())
@@ -115,7 +116,7 @@ mod tests {
 
     #[test]
     fn provider_independent_strategies_exist_and_name_no_cloud_provider() {
-        for name in PORTABLE_STRATEGIES {
+        for name in PROVIDER_INDEPENDENT_STRATEGIES {
             assert!(
                 crate::strategy::catalog::find(name).is_ok() && ManagedProvider::of_strategy(name).is_none(),
                 "{name}"

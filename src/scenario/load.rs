@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::Path;
 
-use super::lower::{self, ScenarioParts};
 use super::platform::managed::ControlPlaneHosting;
+use super::read_tables::{self, ScenarioParts};
 use super::settings::{key_hints, presets};
 use super::upgrade::pool_strategy::PoolStrategies;
 use super::upgrade::{fault, runbook, strategy};
-use super::{Limits, Own, assumed, not_scenario};
+use super::{Limits, Own, assumed, wrong_file_type};
 use crate::base::{IdVec, Ratio, Span};
 use crate::config::{
     Diagnostics, Key, Override, Place, Problem, Record, Severity, SourceId, Sources, Table, Value, ValueKind, mistakes,
@@ -27,7 +27,7 @@ use crate::world::spec::{ClusterLayout, Spec};
 use std::sync::Arc;
 
 /// Groups of mutually exclusive keys. Overriding one key removes the others of its group from the table.
-pub(super) const EXCLUSIVE_KEYS: &[&[&str]] =
+pub(super) const MUTUALLY_EXCLUSIVE_KEY_GROUPS: &[&[&str]] =
     &[&["min_available", "max_unavailable"], &["fixed", "uniform", "exponential", "lognormal"]];
 
 /// A validated scenario: the cluster, its workloads, the upgrade strategy, faults and the objective.
@@ -64,14 +64,14 @@ pub struct Scenario {
     pub table: Table,
     /// Descriptions of the presets, such as for load balancers, that default to those of the strategy's cloud provider.
     pub presets: Vec<String>,
-    pub(super) resolved: String,
+    pub(super) resolved_toml: String,
     pool_strategies: Option<PoolStrategies>,
     /// The parsed `strategy.commands`.
     pub(super) runbook: Option<Arc<Runbook>>,
-    plane: ControlPlaneHosting,
+    control_plane_hosting: ControlPlaneHosting,
     /// The simulated controller that removes the nodes that a node group's zone rebalancing selects.
     pub(crate) rebalancing: ZoneRebalancer,
-    fault_shares: Vec<(usize, Ratio)>,
+    fault_percent_triggers: Vec<(usize, Ratio)>,
     /// The time limit for the upgrade without faults, from `objective.max_duration`.
     pub(crate) max_duration: Option<Span>,
     /// The node pools that set `price_per_hour`, each with that price.
@@ -80,11 +80,11 @@ pub struct Scenario {
     pub(crate) layout: Arc<ClusterLayout>,
     /// The `role` that each workload sets.
     pub(super) roles: IdVec<AppId, Option<super::WorkloadRole>>,
-    pub(super) objects: IdVec<AppId, super::ObjectName>,
+    pub(super) object_names: IdVec<AppId, super::ObjectName>,
     /// The `FILE:LINE` of each workload's manifest by workload name, if the scenario was just imported.
-    pub(crate) locations: Option<Arc<BTreeMap<String, String>>>,
-    pub(super) accepted: super::accepted::AcceptedFindings,
-    pub(super) workload_limits: BTreeMap<AppId, crate::base::Span>,
+    pub(crate) manifest_locations: Option<Arc<BTreeMap<String, String>>>,
+    pub(super) accepted_findings: super::accepted::AcceptedFindings,
+    pub(super) time_at_risk_limits: BTreeMap<AppId, crate::base::Span>,
     /// Input that the import could not simulate.
     pub gaps: Vec<super::Gap>,
     /// The values that the import chose and the user has not set since.
@@ -114,7 +114,7 @@ impl Scenario {
         let mut table = self.table.clone();
         insert_or_replace_key(&mut table, "accept", all);
         let changed = from_table(&self.name, table, &self.own)?;
-        Ok(Scenario { warnings: self.warnings, locations: self.locations, ..changed })
+        Ok(Scenario { warnings: self.warnings, manifest_locations: self.manifest_locations, ..changed })
     }
 }
 
@@ -131,7 +131,7 @@ impl Scenario {
     pub(crate) fn fault_progress_triggers(&self) -> impl Iterator<Item = (usize, Ratio)> {
         let is_unchanged =
             |index: usize| self.faults.get(index).is_some_and(|spec| fault::is_percentage_trigger(spec.trigger));
-        self.fault_shares.iter().copied().filter(move |(index, _)| is_unchanged(*index))
+        self.fault_percent_triggers.iter().copied().filter(move |(index, _)| is_unchanged(*index))
     }
 
     /// Builds the simulated tool that upgrades the cluster, including the node pools that have their own tool or
@@ -140,12 +140,12 @@ impl Scenario {
         let per_pool = self.pool_strategies.as_ref().and_then(|pools| pools.build_pool_upgrade_tool(&self.strategy));
         let tool =
             per_pool.or_else(|| self.runbook_actor()).unwrap_or_else(|| self.strategy.build_single_version_actor());
-        self.strategy.repeat_for_each_version(match self.plane {
-            ControlPlaneHosting::SelfHosted | ControlPlaneHosting::InStrategy(_) => tool,
-            ControlPlaneHosting::BeforeStrategy(_) if self.strategy.entry.target == Target::Ignored => {
+        self.strategy.repeat_for_each_version(match self.control_plane_hosting {
+            ControlPlaneHosting::SelfHosted | ControlPlaneHosting::UpgradedByStrategy(_) => tool,
+            ControlPlaneHosting::UpgradedBeforeStrategy(_) if self.strategy.entry.target == Target::Ignored => {
                 Box::new(WorkersOnlyTool::new(tool))
             }
-            ControlPlaneHosting::BeforeStrategy(provider) => {
+            ControlPlaneHosting::UpgradedBeforeStrategy(provider) => {
                 Box::new(WorkersOnlyTool::after_control_plane_upgrade(provider, self.strategy.start(), tool))
             }
         })
@@ -225,7 +225,10 @@ impl Refused {
     }
 
     pub(super) fn new(sources: Sources, problems: Diagnostics) -> Refused {
-        Refused { problems: not_scenario::errors_if_not_a_scenario(&sources, &problems).unwrap_or(problems), sources }
+        Refused {
+            problems: wrong_file_type::errors_if_not_a_scenario(&sources, &problems).unwrap_or(problems),
+            sources,
+        }
     }
 
     /// Keeps only the original errors, dropping follow-on errors and warnings, and adds hints for Kubernetes field
@@ -313,14 +316,19 @@ fn parse_scenario_source(
     for (index, argument) in overrides.iter().enumerate() {
         let name = format!("--set #{}", index + 1);
         if let Some(change) = Override::parse(argument, &name, &mut sources, &problems) {
-            change.apply(&mut root, EXCLUSIVE_KEYS, &problems);
+            change.apply(&mut root, MUTUALLY_EXCLUSIVE_KEY_GROUPS, &problems);
         }
     }
     presets::expand_preset_shorthands(&mut root);
     if let Some(name) = strategy {
         strategy::replace_scenario_strategy(&mut root, name, custom_catalog, &mut sources, &problems);
     }
-    validate_and_build_scenario(root, ScenarioSources { sources, file: id, stem: file_stem }, problems, custom_catalog)
+    validate_and_build_scenario(
+        root,
+        ScenarioSources { sources, file: id, default_name: file_stem },
+        problems,
+        custom_catalog,
+    )
 }
 
 /// The texts that a scenario's table was read from.
@@ -329,14 +337,14 @@ pub(super) struct ScenarioSources<'a> {
     /// The scenario file among `sources`; all other sources are overrides.
     pub(super) file: SourceId,
     /// The name of a scenario that does not set `name`.
-    pub(super) stem: &'a str,
+    pub(super) default_name: &'a str,
 }
 
 /// Validates a table, with all overrides applied, and builds the scenario. `problems` holds the errors and warnings
 /// found so far.
 pub(super) fn validate_and_build_scenario(
     mut root: Table,
-    ScenarioSources { mut sources, file, stem }: ScenarioSources<'_>,
+    ScenarioSources { mut sources, file, default_name: stem }: ScenarioSources<'_>,
     problems: Diagnostics,
     custom_catalog: &Own,
 ) -> Result<Scenario, Refused> {
@@ -344,7 +352,7 @@ pub(super) fn validate_and_build_scenario(
         return Err(Refused { sources, problems });
     }
     assumed::drop_overridden_assumptions(&mut root, Some(file));
-    let mut parsed_parts = lower::read_scenario_tables(&root, stem, custom_catalog, &problems);
+    let mut parsed_parts = read_tables::read_scenario_tables(&root, stem, custom_catalog, &problems);
     runbook::parse_runbook_and_add_faults(&mut parsed_parts, custom_catalog, Some(&mut sources), &problems);
     if problems.has_errors() {
         return Err(Refused::from_errors(sources, problems, &root));
@@ -364,7 +372,7 @@ pub fn from_table(name: &str, mut root: Table, own: &Own) -> Result<Scenario, Re
     }
     presets::expand_preset_shorthands(&mut root);
     assumed::drop_overridden_assumptions(&mut root, None);
-    let mut parsed_parts = lower::read_scenario_tables(&root, name, own, &problems);
+    let mut parsed_parts = read_tables::read_scenario_tables(&root, name, own, &problems);
     runbook::parse_runbook_and_add_faults(&mut parsed_parts, own, None, &problems);
     if problems.has_errors() {
         return Err(Refused { sources, problems });
@@ -381,37 +389,37 @@ fn build_scenario(parsed_parts: ScenarioParts, root: Table, custom_catalog: &Own
     let hash = table_hash_hex(&root);
     Scenario {
         name: parsed_parts.name,
-        about: parsed_parts.about,
+        about: parsed_parts.description,
         hash,
         spec: parsed_parts.spec,
         layout: parsed_parts.layout,
         roles: parsed_parts.roles,
-        objects: parsed_parts.objects,
-        locations: None,
-        accepted: parsed_parts.accepted,
-        workload_limits: parsed_parts.workload_limits,
+        object_names: parsed_parts.object_names,
+        manifest_locations: None,
+        accepted_findings: parsed_parts.accepted_findings,
+        time_at_risk_limits: parsed_parts.time_at_risk_limits,
         strategy: parsed_parts.strategy,
         pool_strategies: parsed_parts.pool_strategies,
         runbook: parsed_parts.runbook,
         rollouts: parsed_parts.rollouts,
-        beside: parsed_parts.beside,
+        beside: parsed_parts.concurrent_actors,
         faults: parsed_parts.faults.specs,
-        plane: parsed_parts.plane,
+        control_plane_hosting: parsed_parts.control_plane_hosting,
         rebalancing: parsed_parts.rebalancing,
-        fault_shares: parsed_parts.faults.shares,
+        fault_percent_triggers: parsed_parts.faults.progress_triggers,
         max_duration: parsed_parts.objectives.max_duration,
         prices: parsed_parts.prices,
-        objective: parsed_parts.objectives.plain,
-        objective_with_faults: parsed_parts.objectives.faults,
+        objective: parsed_parts.objectives.without_faults,
+        objective_with_faults: parsed_parts.objectives.by_fault_count,
         own: custom_catalog.clone(),
         limits: parsed_parts.limits,
         warnings,
         table: root,
         presets: parsed_parts.presets,
-        gaps: parsed_parts.scope.gaps,
-        assumed: parsed_parts.scope.assumed,
-        strict: parsed_parts.scope.strict,
-        resolved: parsed_parts.resolved,
+        gaps: parsed_parts.verdict_settings.gaps,
+        assumed: parsed_parts.verdict_settings.assumed,
+        strict: parsed_parts.verdict_settings.strict,
+        resolved_toml: parsed_parts.resolved_toml,
     }
 }
 
@@ -426,5 +434,5 @@ pub fn document(scenario: &Scenario) -> String {
 
 /// The scenario as TOML with every default filled in and annotated with its source. Parsing it gives an equal scenario.
 pub fn resolved(scenario: &Scenario) -> &str {
-    &scenario.resolved
+    &scenario.resolved_toml
 }

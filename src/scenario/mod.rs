@@ -6,17 +6,18 @@
 
 mod accepted;
 pub(crate) mod assumed;
+#[cfg(test)]
+mod builtin_tests;
 mod checks;
 mod context;
+mod custom_definitions;
 mod gaps;
 pub mod grid;
 mod infrastructure;
 mod load;
-mod lower;
-mod more_load;
-mod not_scenario;
-mod own;
 mod platform;
+mod read_tables;
+mod scale_traffic;
 mod schema;
 #[cfg(test)]
 #[path = "../../tests/common/schema.rs"]
@@ -24,25 +25,24 @@ mod schema_checker;
 mod settings;
 pub mod shipped;
 #[cfg(test)]
-mod shipped_tests;
-#[cfg(test)]
 mod tests;
 mod upgrade;
 mod variant;
 mod workload;
+mod wrong_file_type;
 
 pub(crate) use crate::world::spec::WorkloadRole;
 pub use accepted::Severity;
 pub use checks::{MAX_APPS, MAX_NODES, MAX_PODS};
 pub use context::SCHEMA;
+pub use custom_definitions::Own;
 pub use gaps::Gap;
 pub(crate) use load::table_hash_hex;
 pub use load::{Refused, Scenario, Warnings, document, from_table, load, parse, parse_bytes, parse_with, resolved};
-pub use more_load::more_load;
-pub use own::Own;
+pub use scale_traffic::more_load;
 pub use schema::schema;
 pub use upgrade::actors::Beside;
-pub(crate) use upgrade::fault::RUNBOOK_TRIGGER;
+pub(crate) use upgrade::fault::RUNBOOK_FAULT_PLACEHOLDER_TRIGGER;
 pub use upgrade::objective::{Limits, of_any_plan};
 pub(crate) use upgrade::runbook::RunbookFile;
 pub use upgrade::strategy::Chosen;

@@ -3,34 +3,47 @@
 use serde_json::{Map, Value as Json, json};
 
 use super::context::{SCHEMA, VERSION_PATTERN, closed_object_schema, json_schema_properties};
-use super::platform::balancer_records::API_BALANCERS;
+use super::platform::balancer_records::API_LOAD_BALANCER_PRESETS;
+use super::platform::control_plane_records::{
+    API_SERVER_TABLE, CLUSTER_TIMINGS_TABLE, CONTROL_PLANE_TABLE, CONTROLLER_MANAGER_TABLE, ETCD_TABLE,
+};
 use super::platform::layout::schema as layout;
-use super::platform::plane_records::{API_SERVER, CONTROL_PLANE, CONTROLLERS, ETCD_SECTION, TIMINGS};
-use super::platform::pool::{PRICE_KEY, PRICE_MAX};
-use super::platform::pool_records::{CLOUD, MACHINES, NODE_GROUPS, POOL};
+use super::platform::pool::{MAX_NODE_PRICE_PER_HOUR, PRICE_PER_HOUR_KEY};
+use super::platform::pool_records::{CLOUD_SETTINGS_TABLE, INSTANCE_PRESETS, NODE_GROUP_PRESETS, NODE_POOL_TABLE};
 use super::settings::section::{PresetCatalog, TableDefinition};
-use super::upgrade::objective::{FAULTS_MAX, LIMITS, OBJECTIVE, WITHOUT_FAULTS};
-use super::upgrade::probe::{EACH_MEMBER, KINDS, LOAD_BALANCER, PROBE_CLIENT};
-use super::workload::app_records::{APP, FLAW, HPA, PDB, PROBE, ROUTERS, SIDECAR, VOLUME};
+use super::upgrade::objective::{
+    FAULT_FREE_OBJECTIVE_TABLE, MAX_OBJECTIVE_FAULT_COUNT, OBJECTIVE_TABLE, SIMULATION_LIMITS_TABLE,
+};
+use super::upgrade::probe::{
+    EACH_MEMBER_TARGET_KEYWORD, LOAD_BALANCER_TARGET_KEYWORD, PROBE_KINDS_BY_NAME, SYNTHETIC_PROBE_TABLE,
+};
+use super::workload::app_records::{
+    CONTAINER_PROBE_TABLE, HPA_TABLE, INGRESS_CONTROLLER_PRESETS, PDB_TABLE, RELEASE_DEFECT_TABLE, SIDECAR_TABLE,
+    VOLUME_TABLE, WORKLOAD_TABLE,
+};
 use super::workload::network;
-use super::workload::network_records::{ADDRESS_CACHE, ANNOUNCEMENTS, DNS_QUERIES, LAMEDUCK};
+use super::workload::network_records::{
+    CLIENT_ADDRESS_CACHE_TABLE, DNS_QUERIES_TABLE, L2_ANNOUNCEMENT_PRESETS, LAMEDUCK_PERIOD_TABLE,
+};
 use super::workload::operators;
-use super::workload::rollout_records::{DAEMON_ROLLOUT, ROLLOUT, STATEFUL_ROLLOUT};
-use super::workload::service_balancer_records::SERVICE_BALANCERS;
-use super::workload::traffic_records::{CLIENT_GROUP, WAVE};
-use super::workload::webhook::WEBHOOK;
+use super::workload::rollout_records::{
+    DAEMON_SET_ROLLOUT_TABLE, DEPLOYMENT_ROLLOUT_TABLE, STATEFUL_SET_ROLLOUT_TABLE,
+};
+use super::workload::service_balancer_records::SERVICE_LOAD_BALANCER_PRESETS;
+use super::workload::traffic_records::{CLIENT_GROUP_TABLE, REQUEST_RATE_WAVE_TABLE};
+use super::workload::webhook::WEBHOOK_TABLE;
 use crate::fault::{Aim, CATALOG as FAULTS};
 use crate::strategy::CATALOG as STRATEGIES;
 use crate::strategy::delivery::CATALOG as DELIVERIES;
 
 /// The pattern of a DNS label, as used for Kubernetes object names.
-const LABEL: &str = "^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$";
+const DNS_LABEL_PATTERN: &str = "^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$";
 
 /// The JSON Schema of a scenario.
 pub fn schema() -> Json {
     let properties = json!({
         "schema": { "const": SCHEMA, "description": "Version of the scenario file format." },
-        "name": { "type": "string", "pattern": LABEL, "description": "Scenario name; defaults to the file name." },
+        "name": { "type": "string", "pattern": DNS_LABEL_PATTERN, "description": "Scenario name; defaults to the file name." },
         "about": { "type": "string", "description": "A short description of the question that the scenario answers." },
         "accept": super::gaps::accept_list_json_schema(),
         "gap": super::gaps::gap_json_schema(),
@@ -42,7 +55,7 @@ pub fn schema() -> Json {
         },
         "cluster": cluster_schema(),
         "node_pool": { "type": "array", "items": pool_schema() },
-        "app": { "type": "object", "propertyNames": { "pattern": LABEL }, "additionalProperties": app_schema() },
+        "app": { "type": "object", "propertyNames": { "pattern": DNS_LABEL_PATTERN }, "additionalProperties": app_schema() },
         "budget": { "type": "array", "items": pdb_table_schema() },
         "resource_quota": layout::resource_quota_schema(),
         "subnet": layout::subnets_schema(),
@@ -53,7 +66,7 @@ pub fn schema() -> Json {
         "fault": { "type": "array", "items": fault_schema() },
         "probe": { "type": "array", "items": probe_schema() },
         "objective": objective_schema(),
-        "limits": section_json_schema(&LIMITS, &[], &[]),
+        "limits": section_json_schema(&SIMULATION_LIMITS_TABLE, &[], &[]),
         "variant": super::variant::variant_json_schema(),
     });
     let mut root = closed_object_schema(properties, &["schema", "cluster", "strategy"]);
@@ -76,8 +89,8 @@ fn section_json_schema(section: &TableDefinition, extra_properties: &[(&str, Jso
             let fields = inner.as_object_mut();
             let take = |name: &str| fields.as_ref().and_then(|fields| fields.get(name)).cloned();
             let (about, mut default) = (take("description"), take("default"));
-            if optional.absent {
-                default = Some(json!(optional.word));
+            if optional.is_unset_by_default {
+                default = Some(json!(optional.disabling_keyword));
             }
             if let Some(fields) = inner.as_object_mut() {
                 fields.remove("default");
@@ -86,7 +99,7 @@ fn section_json_schema(section: &TableDefinition, extra_properties: &[(&str, Jso
             let either = json!({
                 "description": about,
                 "default": default,
-                "anyOf": [{ "const": optional.word }, inner],
+                "anyOf": [{ "const": optional.disabling_keyword }, inner],
             });
             all.insert(key, either);
         }
@@ -100,16 +113,16 @@ fn section_json_schema(section: &TableDefinition, extra_properties: &[(&str, Jso
 /// The JSON Schema of a preset key: a preset name, a table that overrides a preset, or one of `other_choices`. The
 /// default is `none` if that is in `other_choices`, or else the first preset.
 fn preset_key_json_schema(presets: &PresetCatalog, other_choices: &[&str]) -> Json {
-    let names: Vec<&str> = presets.all.iter().map(|preset| preset.entry.name).collect();
+    let names: Vec<&str> = presets.presets.iter().map(|preset| preset.entry.name).collect();
     let name = json!({ "type": "string", "enum": names, "default": names[0] });
-    let mut table = section_json_schema(presets.all[0], &[("preset", name)], &[]);
-    // Remove the defaults, because they differ between presets.
+    let mut table = section_json_schema(presets.presets[0], &[("preset", name)], &[]);
+    // Remove each property's `default` from the schema, because the defaults differ between presets.
     if let Some(properties) = table.get_mut("properties").and_then(Json::as_object_mut) {
         for schema in properties.values_mut().filter_map(Json::as_object_mut) {
             schema.remove("default");
         }
     }
-    set_schema_keyword(&mut table, "description", json!(presets.about));
+    set_schema_keyword(&mut table, "description", json!(presets.description));
     set_schema_keyword(
         &mut table,
         "default",
@@ -123,7 +136,7 @@ fn preset_key_json_schema(presets: &PresetCatalog, other_choices: &[&str]) -> Js
 fn keyword_or_table_schema(words: &[&str], mut table: Json) -> Json {
     let keys = table.as_object_mut().and_then(|table| table.remove("oneOf"));
     set_schema_keyword(&mut table, "type", json!(["string", "object"]));
-    // Editors take their completions from `anyOf`. The empty schema lets a table pass.
+    // Editors take their completions from `anyOf`. Its empty schema `{}` keeps a table valid too.
     set_schema_keyword(&mut table, "anyOf", json!([{ "enum": words }, {}]));
     set_schema_keyword(&mut table, "if", json!({ "type": "string" }));
     set_schema_keyword(&mut table, "then", json!({ "enum": words }));
@@ -139,7 +152,7 @@ fn version_schema() -> Json {
 }
 
 fn duration_schema() -> Json {
-    let fields = json_schema_properties(PROBE.entry);
+    let fields = json_schema_properties(CONTAINER_PROBE_TABLE.entry);
     fields
         .get("initial_delay")
         .and_then(|field| field.get("pattern"))
@@ -155,45 +168,48 @@ fn cluster_schema() -> Json {
         |required: &[&str]| closed_object_schema(json!({ "from": version_schema(), "to": version_schema() }), required);
     let mut plane = layout::node_group_schema_properties();
     plane.extend([
-        ("load_balancer", preset_key_json_schema(&API_BALANCERS, &[])),
-        (super::platform::cloud::KEY, super::platform::managed::managed_key_json_schema()),
-        ("api_server", section_json_schema(&API_SERVER, &[], &[])),
-        ("controllers", section_json_schema(&CONTROLLERS, &[], &[])),
-        ("machine", preset_key_json_schema(&MACHINES, &[])),
-        ("group", preset_key_json_schema(&NODE_GROUPS, &[])),
+        ("load_balancer", preset_key_json_schema(&API_LOAD_BALANCER_PRESETS, &[])),
+        (super::platform::cloud::MANAGED_CONTROL_PLANE_KEY, super::platform::managed::managed_key_json_schema()),
+        ("api_server", section_json_schema(&API_SERVER_TABLE, &[], &[])),
+        ("controllers", section_json_schema(&CONTROLLER_MANAGER_TABLE, &[], &[])),
+        ("machine", preset_key_json_schema(&INSTANCE_PRESETS, &[])),
+        ("group", preset_key_json_schema(&NODE_GROUP_PRESETS, &[])),
     ]);
-    let plane = section_json_schema(&CONTROL_PLANE, &plane, &[]);
-    let etcd = section_json_schema(&ETCD_SECTION, &[("version", versions(&[]))], &[]);
+    let plane = section_json_schema(&CONTROL_PLANE_TABLE, &plane, &[]);
+    let etcd = section_json_schema(&ETCD_TABLE, &[("version", versions(&[]))], &[]);
     let properties = json!({
         "version": versions(&["from", "to"]),
         "control_plane": plane,
         "allow_pending_pods": layout::allow_pending_pods_schema(),
         "etcd": etcd,
-        "timings": section_json_schema(&TIMINGS, &[], &[]),
-        "cloud": section_json_schema(&CLOUD, &[], &[]),
+        "timings": section_json_schema(&CLUSTER_TIMINGS_TABLE, &[], &[]),
+        "cloud": section_json_schema(&CLOUD_SETTINGS_TABLE, &[], &[]),
     });
     closed_object_schema(properties, &["version"])
 }
 
 fn dns_label_schema() -> Json {
-    json!({ "type": "string", "pattern": LABEL })
+    json!({ "type": "string", "pattern": DNS_LABEL_PATTERN })
 }
 
 fn pool_schema() -> Json {
     let mut more = layout::node_group_schema_properties();
     more.extend([
         ("name", dns_label_schema()),
-        ("machine", preset_key_json_schema(&MACHINES, &[])),
-        ("group", preset_key_json_schema(&NODE_GROUPS, &[])),
+        ("machine", preset_key_json_schema(&INSTANCE_PRESETS, &[])),
+        ("group", preset_key_json_schema(&NODE_GROUP_PRESETS, &[])),
     ]);
     more.push(("strategy", super::upgrade::pool_strategy::pool_strategy_json_schema()));
     let about = "Price of one of the pool's nodes for one hour, in any currency. It gives the cost of extra nodes.";
-    more.push((PRICE_KEY, json!({ "type": "number", "minimum": 0, "maximum": PRICE_MAX, "description": about })));
-    section_json_schema(&POOL, &more, &["name"])
+    more.push((
+        PRICE_PER_HOUR_KEY,
+        json!({ "type": "number", "minimum": 0, "maximum": MAX_NODE_PRICE_PER_HOUR, "description": about }),
+    ));
+    section_json_schema(&NODE_POOL_TABLE, &more, &["name"])
 }
 
 fn int_or_percent_schema() -> Json {
-    json_schema_properties(ROLLOUT.entry).remove("max_surge").map_or(Json::Null, |mut bound| {
+    json_schema_properties(DEPLOYMENT_ROLLOUT_TABLE.entry).remove("max_surge").map_or(Json::Null, |mut bound| {
         for key in ["description", "default"] {
             if let Some(fields) = bound.as_object_mut() {
                 fields.remove(key);
@@ -205,7 +221,7 @@ fn int_or_percent_schema() -> Json {
 
 fn pdb_schema(extra_properties: &[(&str, Json)], required: &[&str]) -> Json {
     let bounds = [("min_available", int_or_percent_schema()), ("max_unavailable", int_or_percent_schema())];
-    let mut schema = section_json_schema(&PDB, &[&bounds[..], extra_properties].concat(), required);
+    let mut schema = section_json_schema(&PDB_TABLE, &[&bounds[..], extra_properties].concat(), required);
     set_schema_keyword(
         &mut schema,
         "oneOf",
@@ -220,12 +236,13 @@ fn pdb_table_schema() -> Json {
 }
 
 fn app_schema() -> Json {
-    let probe = || allow_none_keyword(section_json_schema(&PROBE, &[], &[]));
-    let mut rollouts =
-        [&ROLLOUT, &STATEFUL_ROLLOUT, &DAEMON_ROLLOUT].map(|rollout| section_json_schema(rollout, &[], &[])).to_vec();
+    let probe = || allow_none_keyword(section_json_schema(&CONTAINER_PROBE_TABLE, &[], &[]));
+    let mut rollouts = [&DEPLOYMENT_ROLLOUT_TABLE, &STATEFUL_SET_ROLLOUT_TABLE, &DAEMON_SET_ROLLOUT_TABLE]
+        .map(|rollout| section_json_schema(rollout, &[], &[]))
+        .to_vec();
     rollouts.push(json!({}));
     let groups = json!({
-        "type": "object", "propertyNames": { "pattern": LABEL }, "additionalProperties": client_group_schema()
+        "type": "object", "propertyNames": { "pattern": DNS_LABEL_PATTERN }, "additionalProperties": client_group_schema()
     });
     let removed: Vec<&str> = crate::world::behaviour::removed_apis::REMOVED_APIS.iter().map(|api| api.name).collect();
     let mut more = layout::workload_schema_properties();
@@ -233,27 +250,32 @@ fn app_schema() -> Json {
         ("role", super::workload::role::role_json_schema()),
         ("object", super::workload::objects::object_name_json_schema()),
         ("max_exposed", super::workload::workload_limit::time_at_risk_json_schema()),
-        ("sidecar", section_json_schema(&SIDECAR, &[], &[])),
+        ("sidecar", section_json_schema(&SIDECAR_TABLE, &[], &[])),
         ("readiness", probe()),
         ("liveness", probe()),
         ("startup", probe()),
         ("rollout", json!({ "type": "object", "anyOf": rollouts })),
-        ("flaw", section_json_schema(&FLAW, &[], &[])),
-        ("router", preset_key_json_schema(&ROUTERS, &["none"])),
-        ("volume", allow_none_keyword(section_json_schema(&VOLUME, &[], &[]))),
+        ("flaw", section_json_schema(&RELEASE_DEFECT_TABLE, &[], &[])),
+        ("router", preset_key_json_schema(&INGRESS_CONTROLLER_PRESETS, &["none"])),
+        ("volume", allow_none_keyword(section_json_schema(&VOLUME_TABLE, &[], &[]))),
         ("pdb", allow_none_keyword(pdb_schema(&[], &[]))),
-        ("hpa", allow_none_keyword(section_json_schema(&HPA, &[], &[]))),
-        ("load_balancer", preset_key_json_schema(&SERVICE_BALANCERS, &[])),
-        ("replication", section_json_schema(&operators::REPLICATION, &operators::replication_schema_properties(), &[])),
-        ("operator", section_json_schema(&operators::OPERATOR, &operators::operator_schema_properties(), &[])),
-        (network::ANNOUNCEMENT_KEY, preset_key_json_schema(&ANNOUNCEMENTS, &["none"])),
-        (network::SPEAKER_KEY, network::l2_speaker_schema()),
+        ("hpa", allow_none_keyword(section_json_schema(&HPA_TABLE, &[], &[]))),
+        ("load_balancer", preset_key_json_schema(&SERVICE_LOAD_BALANCER_PRESETS, &[])),
+        (
+            "replication",
+            section_json_schema(&operators::REPLICATION_TABLE, &operators::replication_schema_properties(), &[]),
+        ),
+        ("operator", section_json_schema(&operators::OPERATOR_TABLE, &operators::operator_schema_properties(), &[])),
+        (network::L2_ANNOUNCEMENT_KEY, preset_key_json_schema(&L2_ANNOUNCEMENT_PRESETS, &["none"])),
+        (network::L2_SPEAKER_KEY, network::l2_speaker_schema()),
         ("traffic", groups),
         ("uses_apis", json!({ "type": "array", "items": { "enum": removed } })),
     ]);
-    let lameduck = json_schema_properties(LAMEDUCK.entry);
-    more.extend(LAMEDUCK.entry.settings.iter().map(|setting| (setting.key, lameduck[setting.key].clone())));
-    let mut schema = section_json_schema(&APP, &more, &[]);
+    let lameduck = json_schema_properties(LAMEDUCK_PERIOD_TABLE.entry);
+    more.extend(
+        LAMEDUCK_PERIOD_TABLE.entry.settings.iter().map(|setting| (setting.key, lameduck[setting.key].clone())),
+    );
+    let mut schema = section_json_schema(&WORKLOAD_TABLE, &more, &[]);
     for (keyword, decided) in rollout_schema_by_workload_kind() {
         set_schema_keyword(&mut schema, &keyword, decided);
     }
@@ -285,14 +307,14 @@ fn client_group_schema() -> Json {
         "description": "The workload that requests pass through first, such as an ingress controller or a frontend.",
     });
     section_json_schema(
-        &CLIENT_GROUP,
+        &CLIENT_GROUP_TABLE,
         &[
             ("from", from),
             ("via", via),
             ("steps", steps),
-            ("wave", allow_none_keyword(section_json_schema(&WAVE, &[], &[]))),
-            ("dns_queries", allow_none_keyword(section_json_schema(&DNS_QUERIES, &[], &[]))),
-            ("address_cache", allow_none_keyword(section_json_schema(&ADDRESS_CACHE, &[], &[]))),
+            ("wave", allow_none_keyword(section_json_schema(&REQUEST_RATE_WAVE_TABLE, &[], &[]))),
+            ("dns_queries", allow_none_keyword(section_json_schema(&DNS_QUERIES_TABLE, &[], &[]))),
+            ("address_cache", allow_none_keyword(section_json_schema(&CLIENT_ADDRESS_CACHE_TABLE, &[], &[]))),
         ],
         &["from"],
     )
@@ -375,7 +397,8 @@ fn webhook_schema() -> Json {
         "items": { "type": "string" },
         "description": "Workloads that the webhook's namespaceSelector excludes.",
     });
-    let evictions = section_json_schema(&operators::EVICTIONS, &operators::eviction_schema_properties(), &["of"]);
+    let evictions =
+        section_json_schema(&operators::WEBHOOK_EVICTIONS_TABLE, &operators::eviction_schema_properties(), &["of"]);
     let more = [
         ("name", dns_label_schema()),
         ("app", json!({ "type": "string" })),
@@ -383,7 +406,7 @@ fn webhook_schema() -> Json {
         ("exempt", exempt),
         ("evictions", evictions),
     ];
-    section_json_schema(&WEBHOOK, &more, &["name", "app", "rules"])
+    section_json_schema(&WEBHOOK_TABLE, &more, &["name", "app", "rules"])
 }
 
 /// The JSON Schema of `[[rollout]]`, with one alternative per delivery tool.
@@ -446,10 +469,10 @@ fn fault_schema() -> Json {
 }
 
 fn probe_schema() -> Json {
-    let kinds = KINDS.map(|(name, _)| name);
+    let kinds = PROBE_KINDS_BY_NAME.map(|(name, _)| name);
     let target = json!({
         "type": "string",
-        "pattern": format!("^({EACH_MEMBER}|{LOAD_BALANCER}|master-[1-9][0-9]*)$"),
+        "pattern": format!("^({EACH_MEMBER_TARGET_KEYWORD}|{LOAD_BALANCER_TARGET_KEYWORD}|master-[1-9][0-9]*)$"),
         "description": "Target of the synthetic probe: all control-plane nodes (each-member), one of them (such as \
             master-1), or the API load balancer (load-balancer).",
     });
@@ -459,7 +482,7 @@ fn probe_schema() -> Json {
         "description": "Request that the synthetic probe sends: a put to etcd, or a write through an API server.",
     });
     section_json_schema(
-        &PROBE_CLIENT,
+        &SYNTHETIC_PROBE_TABLE,
         &[("name", dns_label_schema()), ("kind", kind), ("target", target)],
         &["name", "kind", "target"],
     )
@@ -468,13 +491,13 @@ fn probe_schema() -> Json {
 fn objective_schema() -> Json {
     let names: Vec<&str> = crate::observe::laws::CATALOG.iter().map(crate::observe::laws::Law::name).collect();
     let laws = json!({ "type": "array", "items": { "type": "string", "enum": names } });
-    let with_faults = section_json_schema(&OBJECTIVE, &[("laws", laws.clone())], &[]);
+    let with_faults = section_json_schema(&OBJECTIVE_TABLE, &[("laws", laws.clone())], &[]);
     let faults = json!({
         "type": "object",
         "description": "Downtime limits for runs with injected faults, keyed by the number of faults.",
-        "propertyNames": { "pattern": format!("^[1-{FAULTS_MAX}]$") },
+        "propertyNames": { "pattern": format!("^[1-{MAX_OBJECTIVE_FAULT_COUNT}]$") },
         "additionalProperties": with_faults,
     });
-    let max_duration = section_json_schema(&WITHOUT_FAULTS, &[], &[])["properties"]["max_duration"].clone();
-    section_json_schema(&OBJECTIVE, &[("max_duration", max_duration), ("laws", laws), ("faults", faults)], &[])
+    let max_duration = section_json_schema(&FAULT_FREE_OBJECTIVE_TABLE, &[], &[])["properties"]["max_duration"].clone();
+    section_json_schema(&OBJECTIVE_TABLE, &[("max_duration", max_duration), ("laws", laws), ("faults", faults)], &[])
 }

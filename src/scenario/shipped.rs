@@ -56,7 +56,7 @@ fn strip_directory_and_extension(name: &str) -> &str {
 }
 
 /// The built-in runbooks: the files in `scenarios/runbooks/`, by their names without `.sh`.
-pub(crate) static RUNBOOKS: [Shipped; 2] = [
+pub(crate) static BUILTIN_RUNBOOKS: [Shipped; 2] = [
     Shipped { name: "book-ch18", text: include_str!("../../scenarios/runbooks/book-ch18.sh") },
     Shipped { name: "kubeadm", text: include_str!("../../scenarios/runbooks/kubeadm.sh") },
 ];
@@ -64,7 +64,7 @@ pub(crate) static RUNBOOKS: [Shipped; 2] = [
 /// Looks up a built-in runbook by its name or its path in the repository.
 pub(crate) fn find_runbook(name: &str) -> Option<&'static Shipped> {
     let name = name.strip_prefix("scenarios/runbooks/").and_then(|file| file.strip_suffix(".sh")).unwrap_or(name);
-    RUNBOOKS.iter().find(|runbook| runbook.name == name)
+    BUILTIN_RUNBOOKS.iter().find(|runbook| runbook.name == name)
 }
 
 /// Builds the list of built-in scenarios by embedding `scenarios/NAME.toml` for each name.

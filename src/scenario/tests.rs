@@ -1,6 +1,6 @@
 //! Tests of scenario parsing: error messages and locations, overrides, faults and validation.
 
-use super::platform::{balancer_records, plane_records, pool_records};
+use super::platform::{balancer_records, control_plane_records, pool_records};
 use super::upgrade::{objective, probe};
 use super::workload::{app_records, network_records, rollout_records, service_balancer_records, traffic_records};
 use super::*;
@@ -46,33 +46,33 @@ fn parse_with_overrides(arguments: &[&str]) -> Result<Scenario, Refused> {
 fn every_setting_definition_is_valid() {
     use super::settings::section::TableDefinition;
     let sections: Vec<&TableDefinition> = [
-        &plane_records::CONTROL_PLANE,
-        &plane_records::API_SERVER,
-        &plane_records::CONTROLLERS,
-        &plane_records::ETCD_SECTION,
-        &plane_records::TIMINGS,
-        &pool_records::POOL,
-        &app_records::APP,
-        &app_records::PROBE,
-        &rollout_records::ROLLOUT,
-        &rollout_records::STATEFUL_ROLLOUT,
-        &rollout_records::DAEMON_ROLLOUT,
-        &app_records::PDB,
-        &app_records::VOLUME,
-        &traffic_records::CLIENT_GROUP,
-        &traffic_records::WAVE,
-        &network_records::LAMEDUCK,
-        &network_records::DNS_QUERIES,
-        &network_records::ADDRESS_CACHE,
-        &objective::OBJECTIVE,
-        &objective::LIMITS,
-        &probe::PROBE_CLIENT,
+        &control_plane_records::CONTROL_PLANE_TABLE,
+        &control_plane_records::API_SERVER_TABLE,
+        &control_plane_records::CONTROLLER_MANAGER_TABLE,
+        &control_plane_records::ETCD_TABLE,
+        &control_plane_records::CLUSTER_TIMINGS_TABLE,
+        &pool_records::NODE_POOL_TABLE,
+        &app_records::WORKLOAD_TABLE,
+        &app_records::CONTAINER_PROBE_TABLE,
+        &rollout_records::DEPLOYMENT_ROLLOUT_TABLE,
+        &rollout_records::STATEFUL_SET_ROLLOUT_TABLE,
+        &rollout_records::DAEMON_SET_ROLLOUT_TABLE,
+        &app_records::PDB_TABLE,
+        &app_records::VOLUME_TABLE,
+        &traffic_records::CLIENT_GROUP_TABLE,
+        &traffic_records::REQUEST_RATE_WAVE_TABLE,
+        &network_records::LAMEDUCK_PERIOD_TABLE,
+        &network_records::DNS_QUERIES_TABLE,
+        &network_records::CLIENT_ADDRESS_CACHE_TABLE,
+        &objective::OBJECTIVE_TABLE,
+        &objective::SIMULATION_LIMITS_TABLE,
+        &probe::SYNTHETIC_PROBE_TABLE,
     ]
     .into_iter()
-    .chain(balancer_records::API_BALANCERS.all.iter().copied())
-    .chain(service_balancer_records::SERVICE_BALANCERS.all.iter().copied())
-    .chain(network_records::ANNOUNCEMENTS.all.iter().copied())
-    .chain(pool_records::MACHINES.all.iter().copied())
+    .chain(balancer_records::API_LOAD_BALANCER_PRESETS.presets.iter().copied())
+    .chain(service_balancer_records::SERVICE_LOAD_BALANCER_PRESETS.presets.iter().copied())
+    .chain(network_records::L2_ANNOUNCEMENT_PRESETS.presets.iter().copied())
+    .chain(pool_records::INSTANCE_PRESETS.presets.iter().copied())
     .collect();
     for section in sections {
         assert_eq!(section.entry.mistakes(), Vec::<String>::new());

@@ -10,11 +10,10 @@ use crate::config::printed::{printed_key, printed_value};
 use crate::config::{Item, Key, Override, Place, Problem, Table, Value, ValueKind, code};
 
 /// The top-level key of the `[[variant]]` array.
-pub(super) const VARIANT: &str = "variant";
-/// The maximum length of a variant's name, in characters.
-const NAME_MAX: usize = 80;
-/// Top-level keys that all variants must have in common.
-const FIXED_KEYS: [&str; 2] = ["schema", VARIANT];
+pub(super) const VARIANT_TABLE_KEY: &str = "variant";
+const MAX_VARIANT_NAME_CHARS: usize = 80;
+/// The top-level keys that a variant cannot override, because all variants must have them in common.
+const KEYS_VARIANTS_CANNOT_OVERRIDE: [&str; 2] = ["schema", VARIANT_TABLE_KEY];
 
 /// One `[[variant]]` table.
 pub(super) struct VariantTable {
@@ -27,7 +26,7 @@ pub(super) struct VariantTable {
 
 /// One key that a variant sets.
 pub(super) struct VariantOverride {
-    pub(super) apply: Override,
+    pub(super) parsed: Override,
     /// The change as `path=value`.
     pub(super) text: String,
     /// The location of the key's last segment.
@@ -36,12 +35,12 @@ pub(super) struct VariantOverride {
 
 /// Validates the `[[variant]]` names and strategies. The other keys are validated when a variant is built.
 pub(super) fn check_variant_tables(ctx: &mut ReadContext<'_>, item: &Item<'_>) {
-    ctx.page.write_key_if_set(VARIANT, item);
+    ctx.resolved_toml.write_key_if_set(VARIANT_TABLE_KEY, item);
     let mut seen: BTreeMap<&str, Place> = BTreeMap::new();
     for mut reader in item.tables() {
         let name_item = reader.required("name");
         for (key, value) in reader.entries() {
-            if FIXED_KEYS.contains(&key.name.as_str()) {
+            if KEYS_VARIANTS_CANNOT_OVERRIDE.contains(&key.name.as_str()) {
                 let problem = Problem::error(code::VALUE, format!("a variant cannot set `{}`", key.name), key.place);
                 ctx.problems.report(problem.help("remove this key from the variant"));
             }
@@ -51,8 +50,9 @@ pub(super) fn check_variant_tables(ctx: &mut ReadContext<'_>, item: &Item<'_>) {
         }
         reader.finish();
         let Some(name) = name_item.string() else { continue };
-        if name.trim().is_empty() || name.chars().count() > NAME_MAX {
-            name_item.error(code::VALUE, format!("a variant's name must have 1 to {NAME_MAX} characters"));
+        if name.trim().is_empty() || name.chars().count() > MAX_VARIANT_NAME_CHARS {
+            name_item
+                .error(code::VALUE, format!("a variant's name must have 1 to {MAX_VARIANT_NAME_CHARS} characters"));
         }
         if let Some(first) = seen.insert(name, name_item.place()) {
             let problem =
@@ -71,7 +71,7 @@ fn strategy_name(value: &Value) -> Option<(&str, Place)> {
 
 /// Removes the variants from a valid scenario's table and returns them.
 pub(super) fn take_variant_tables(root: &mut Table) -> Vec<VariantTable> {
-    let Some(at) = root.entries.iter().position(|(key, _)| key.name == VARIANT) else { return Vec::new() };
+    let Some(at) = root.entries.iter().position(|(key, _)| key.name == VARIANT_TABLE_KEY) else { return Vec::new() };
     let ValueKind::Array(items) = root.entries.remove(at).1.kind else { return Vec::new() };
     items.iter().filter_map(parse_variant).collect()
 }
@@ -88,7 +88,7 @@ fn parse_variant(item: &Value) -> Option<VariantTable> {
             let segment = |name: &&str| if name.contains('*') { (*name).to_owned() } else { printed_key(name) };
             let path: Vec<String> = path.iter().map(segment).collect();
             changes.push(VariantOverride {
-                apply: Override::from_keys(keys, value.clone()),
+                parsed: Override::from_keys(keys, value.clone()),
                 text: format!("{}={}", path.join("."), printed_value(value)),
                 place: keys.last().map_or(value.place, |key| key.place),
             });
@@ -116,7 +116,7 @@ pub(super) fn variant_json_schema() -> Json {
     let name = json!({
         "type": "string",
         "minLength": 1,
-        "maxLength": NAME_MAX,
+        "maxLength": MAX_VARIANT_NAME_CHARS,
         "description": "Name of the variant in reports.",
     });
     json!({

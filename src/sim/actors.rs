@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::outcome::PdbBlock;
-use super::{end_state, existing};
-use crate::base::{ColdSort, Id, Time};
+use super::{end_state, pre_upgrade_problems};
+use crate::base::{DynSort, Id, Time};
 use crate::observe::figures::Figures;
 use crate::scenario::Scenario;
 use crate::strategy::machinery::Window;
@@ -31,57 +31,59 @@ struct ActorRunner {
     actor: Box<dyn Actor>,
     /// The upgrade tool's initial state, restored when the tool restarts after a crash. Always kept, because a proof
     /// can add a crash fault to a run in progress.
-    fresh: Option<Arc<dyn Actor>>,
+    initial_state: Option<Arc<dyn Actor>>,
     /// Whether the upgrade tool has crashed and not yet restarted.
-    dead: bool,
+    is_crashed: bool,
     /// Number of commands issued so far, across all restarts of the tool.
-    orders: u32,
+    commands_issued: u32,
     /// Number of commands issued before the last restart. Responses to those commands are dropped.
-    orders_before: u32,
+    commands_before_restart: u32,
     client: ClientId,
     wait: Wait,
     /// Whether this tool or controller polls for any cluster change, and none has occurred since it last acted. Only
     /// the first change can bring its wake-up forward.
-    looks_at_anything: bool,
+    polls_any_change: bool,
     /// Generation of the current wake-up timer. Timers of older generations are ignored.
-    alarm: u32,
+    timer_generation: u32,
     /// When the wake-up timer fires, if it is set.
-    rings: Option<Time>,
+    wakeup_at: Option<Time>,
     /// When this tool or controller last acted. Cluster changes at that same instant wake it only at its next poll.
-    acted: Option<Time>,
+    last_acted_at: Option<Time>,
     /// Number of commands that await a response.
-    asked: u32,
-    blocked: Vec<NotYet>,
-    remarks: Vec<(Time, String)>,
-    ended: Option<Result<(), String>>,
+    pending_commands: u32,
+    wait_reasons: Vec<NotYet>,
+    log_messages: Vec<(Time, String)>,
+    result: Option<Result<(), String>>,
     /// When this tool or controller finished.
     ended_at: Option<Time>,
     /// The name of a background controller, such as the cluster-autoscaler. `None` for the upgrade tool and rollouts.
-    beside: Option<&'static str>,
+    background_name: Option<&'static str>,
 }
 
 /// The upgrade tool, rollouts and autoscalers of a run. The upgrade tool comes first.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ActorRunners {
-    drivers: Vec<ActorRunner>,
+    runners: Vec<ActorRunner>,
     /// Reusable buffer for the static pod status of each control-plane node.
     static_pods: Vec<[StaticPod; 4]>,
     /// Reusable buffer for the commands that a tool or controller issues in one step. Empty between calls.
-    orders: Orders,
+    command_buffer: Orders,
     /// Whether the strategy has failed if it leaves nodes below the target version.
-    must_upgrade: bool,
+    must_reach_target_version: bool,
     /// The controller that rebalances node groups across zones, stored here until it is first needed. Most runs never
     /// start it.
-    rebalancing: Option<ZoneRebalancer>,
+    zone_rebalancer: Option<ZoneRebalancer>,
 }
 
 impl ActorRunners {
     pub(super) fn new(scenario: &Scenario, world: &mut World) -> ActorRunners {
-        let mut drivers =
-            ActorRunners { must_upgrade: end_state::requires_target_version(scenario), ..ActorRunners::default() };
-        drivers.rebalancing = Some(scenario.rebalancing.clone());
+        let mut drivers = ActorRunners {
+            must_reach_target_version: end_state::requires_target_version(scenario),
+            ..ActorRunners::default()
+        };
+        drivers.zone_rebalancer = Some(scenario.rebalancing.clone());
         drivers.add_actor(scenario.build_upgrade_tool(), None, world);
-        drivers.drivers[0].fresh = Some(scenario.build_upgrade_tool().into());
+        drivers.runners[0].initial_state = Some(scenario.build_upgrade_tool().into());
         for (app, asked) in scenario.spec.apps.entries() {
             if let Some(at) = asked.restart_at {
                 drivers.add_actor(Box::new(RolloutRestart::new(app, Time::ZERO + at)), None, world);
@@ -97,88 +99,89 @@ impl ActorRunners {
     }
 
     fn add_actor(&mut self, actor: Box<dyn Actor>, background_name: Option<&'static str>, world: &mut World) {
-        let index = self.drivers.len();
+        let index = self.runners.len();
         let client = world.add_operator(ActorId::from_index(index), actor.api_rate());
-        self.drivers.push(ActorRunner {
+        self.runners.push(ActorRunner {
             actor,
-            fresh: None,
-            dead: false,
-            orders: 0,
-            orders_before: 0,
+            initial_state: None,
+            is_crashed: false,
+            commands_issued: 0,
+            commands_before_restart: 0,
             client,
             wait: Wait::until(Time::ZERO),
-            looks_at_anything: false,
-            alarm: 0,
-            rings: None,
-            acted: None,
-            asked: 0,
-            blocked: Vec::new(),
-            remarks: Vec::new(),
-            ended: None,
+            polls_any_change: false,
+            timer_generation: 0,
+            wakeup_at: None,
+            last_acted_at: None,
+            pending_commands: 0,
+            wait_reasons: Vec::new(),
+            log_messages: Vec::new(),
+            result: None,
             ended_at: None,
-            beside: background_name,
+            background_name,
         });
         self.reset_timer(index, world);
     }
 
     /// The upgrade tool's result, once it has finished.
     pub(super) fn upgrade_result(&self) -> Option<&Result<(), String>> {
-        self.drivers.first()?.ended.as_ref()
+        self.runners.first()?.result.as_ref()
     }
 
     /// When the upgrade tool ended, if it has.
     pub(super) fn ended_at(&self) -> Option<Time> {
-        self.drivers.first()?.ended_at
+        self.runners.first()?.ended_at
     }
 
     /// The upgrade tool's maintenance window, if it has one.
     pub(super) fn maintenance_window(&self) -> Option<Window> {
-        self.drivers.first()?.actor.maintenance_window()
+        self.runners.first()?.actor.maintenance_window()
     }
 
-    /// The runbook that the upgrade tool follows, if it does.
+    /// The runbook that the upgrade tool is executing, if the strategy is a runbook.
     pub(super) fn runbook(&self) -> Option<&RunbookRun> {
-        self.drivers.first()?.actor.as_runbook()
+        self.runners.first()?.actor.as_runbook()
     }
 
     pub(super) fn has_upgrade_tool(&self) -> bool {
-        !self.drivers.is_empty()
+        !self.runners.is_empty()
     }
 
     /// Whether the upgrade tool or a rollout has a timer set or a command awaiting a response.
     pub(super) fn has_pending_wakeup(&self) -> bool {
-        let mut plan = self.drivers.iter().filter(|driver| driver.beside.is_none());
-        plan.any(|driver| driver.rings.is_some() || driver.asked > 0)
+        let mut plan = self.runners.iter().filter(|driver| driver.background_name.is_none());
+        plan.any(|driver| driver.wakeup_at.is_some() || driver.pending_commands > 0)
     }
 
     /// Whether a background controller, such as an autoscaler, has a timer set or a command awaiting a response. Its
     /// work may unblock the upgrade.
     pub(super) fn has_background_work_pending(&self) -> bool {
-        let mut beside = self.drivers.iter().filter(|driver| driver.beside.is_some());
-        beside.any(|driver| driver.rings.is_some() || driver.asked > 0)
+        let mut beside = self.runners.iter().filter(|driver| driver.background_name.is_some());
+        beside.any(|driver| driver.wakeup_at.is_some() || driver.pending_commands > 0)
     }
 
     /// The log messages of the upgrade tool, rollouts and background controllers, in time order. Those of background
     /// controllers are prefixed with the controller's name.
     pub(super) fn log_messages(&self) -> Vec<(Time, String)> {
         let told = |driver: &ActorRunner| {
-            let by = driver.beside.map_or(String::new(), |name| format!("{name}: "));
-            driver.remarks.iter().map(|(at, text)| (*at, format!("{by}{text}"))).collect::<Vec<_>>()
+            let by = driver.background_name.map_or(String::new(), |name| format!("{name}: "));
+            driver.log_messages.iter().map(|(at, text)| (*at, format!("{by}{text}"))).collect::<Vec<_>>()
         };
-        let mut all: Vec<(Time, String)> = self.drivers.iter().flat_map(told).collect();
-        all.cold_sort_by_key(|(at, _)| *at);
+        let mut all: Vec<(Time, String)> = self.runners.iter().flat_map(told).collect();
+        all.dyn_sort_by_key(|(at, _)| *at);
         all
     }
 
     /// Describes what the upgrade tool is waiting for.
     pub(super) fn describe_blocker(&self, world: &World) -> String {
-        let Some(driver) = self.drivers.first() else { return String::new() };
-        if driver.dead {
+        let Some(driver) = self.runners.first() else { return String::new() };
+        if driver.is_crashed {
             return "the upgrade tool crashed and has not been restarted".to_owned();
         }
         let mut given = BTreeSet::new();
-        let webhooks = world.api().refusing().map(|refusing| describe_rejection(refusing, world));
-        let reasons = webhooks.chain(driver.blocked.iter().flat_map(NotYet::each).map(|why| describe_wait(why, world)));
+        let webhooks = world.api().refusing().map(|refusing| describe_webhook_rejection(refusing, world));
+        let reasons =
+            webhooks.chain(driver.wait_reasons.iter().flat_map(NotYet::each).map(|why| describe_wait(why, world)));
         let mut reasons: Vec<String> = reasons.filter(|reason| given.insert(reason.clone())).collect();
         let more = reasons.len().saturating_sub(3);
         reasons.truncate(3);
@@ -188,10 +191,10 @@ impl ActorRunners {
         append_root_causes(format!("{}{}{more}", command.unwrap_or_default(), reasons.join("; ")), world)
     }
 
-    /// What the upgrade tool was last waiting for.
+    /// The conditions that the upgrade tool was last waiting for.
     pub(super) fn wait_reasons(&self) -> impl Iterator<Item = &NotYet> {
-        let alive = self.drivers.first().filter(|driver| !driver.dead);
-        alive.into_iter().flat_map(|driver| &driver.blocked).flat_map(NotYet::each)
+        let alive = self.runners.first().filter(|driver| !driver.is_crashed);
+        alive.into_iter().flat_map(|driver| &driver.wait_reasons).flat_map(NotYet::each)
     }
 
     /// How PodDisruptionBudgets block an eviction that the upgrade tool was last waiting for, if they do.
@@ -204,30 +207,30 @@ impl ActorRunners {
     }
 
     pub(super) fn on_timer(&mut self, actor: ActorId, timer_generation: u32, world: &mut World) {
-        let driver = &mut self.drivers[actor.index()];
-        if driver.alarm == timer_generation {
-            driver.rings = None;
+        let driver = &mut self.runners[actor.index()];
+        if driver.timer_generation == timer_generation {
+            driver.wakeup_at = None;
             self.run_actor(actor.index(), &[], world);
         }
     }
 
     pub(super) fn on_response(&mut self, actor: ActorId, command_id: u32, result: Outcome, world: &mut World) {
-        let driver = &mut self.drivers[actor.index()];
-        driver.asked = driver.asked.saturating_sub(1);
+        let driver = &mut self.runners[actor.index()];
+        driver.pending_commands = driver.pending_commands.saturating_sub(1);
         // Drop responses to commands that the tool issued before it restarted.
-        if let Some(command_id) = command_id.checked_sub(driver.orders_before) {
+        if let Some(command_id) = command_id.checked_sub(driver.commands_before_restart) {
             self.run_actor(actor.index(), &[Answer { order: command_id, result }], world);
         }
     }
 
-    /// Crashes or restarts the upgrade tool if the injected fault or repair says so. All others are ignored.
+    /// Crashes or restarts the upgrade tool if `disturbance` is such a fault or repair. Ignores any other disturbance.
     pub(super) fn crash_or_restart_upgrade_tool(
         &mut self,
         disturbance: Option<Disturbance>,
         figures: &Figures,
         world: &mut World,
     ) {
-        let Some(driver) = self.drivers.first_mut().filter(|driver| driver.ended.is_none()) else { return };
+        let Some(driver) = self.runners.first_mut().filter(|driver| driver.result.is_none()) else { return };
         match disturbance {
             Some(Disturbance::StopPlan) => {
                 let actor = ActorId::from_index(0);
@@ -237,19 +240,21 @@ impl ActorRunners {
                     unit: step.unit,
                     phase: step.phase,
                 }));
-                driver.dead = true;
+                driver.is_crashed = true;
                 driver.wait = Wait::default();
-                driver.blocked.clear();
-                driver.remarks.push((world.now(), "the upgrade tool crashed".to_owned()));
+                driver.wait_reasons.clear();
+                driver.log_messages.push((world.now(), "the upgrade tool crashed".to_owned()));
                 self.reset_timer(0, world);
             }
-            Some(Disturbance::StartPlan) if driver.dead => {
-                driver.dead = false;
-                if let Some(restarted) = driver.actor.resumed().or_else(|| Some(driver.fresh.as_ref()?.boxed_clone())) {
+            Some(Disturbance::StartPlan) if driver.is_crashed => {
+                driver.is_crashed = false;
+                if let Some(restarted) =
+                    driver.actor.resumed().or_else(|| Some(driver.initial_state.as_ref()?.boxed_clone()))
+                {
                     driver.actor = restarted;
                 }
-                driver.orders_before = driver.orders;
-                driver.remarks.push((world.now(), "the upgrade tool was restarted".to_owned()));
+                driver.commands_before_restart = driver.commands_issued;
+                driver.log_messages.push((world.now(), "the upgrade tool was restarted".to_owned()));
                 self.run_actor(0, &[], world);
             }
             Some(_) | None => {}
@@ -258,23 +263,24 @@ impl ActorRunners {
 
     /// Schedules a wake-up at the next poll of each tool or controller that watches the changed cluster state.
     pub(super) fn on_cluster_change(&mut self, changes: &Changes, world: &mut World) {
-        if let Some(rebalancing) = self.rebalancing.take_if(|_| !world.cloud().removed_by_rebalancing().is_empty()) {
-            self.add_actor(Box::new(rebalancing), Some(ZoneRebalancer::NAME), world);
+        if let Some(rebalancing) = self.zone_rebalancer.take_if(|_| !world.cloud().removed_by_rebalancing().is_empty())
+        {
+            self.add_actor(Box::new(rebalancing), Some(ZoneRebalancer::DISPLAY_NAME), world);
         }
-        for index in 0..self.drivers.len() {
-            let driver = &mut self.drivers[index];
-            if driver.ended.is_some() || !driver.wait.polls_anything() {
+        for index in 0..self.runners.len() {
+            let driver = &mut self.runners[index];
+            if driver.result.is_some() || !driver.wait.polls_anything() {
                 continue;
             }
             let idle = !(changes.machines || changes.api || changes.control_plane || !changes.ended.is_empty());
-            if idle && !driver.looks_at_anything {
+            if idle && !driver.polls_any_change {
                 continue;
             }
-            driver.looks_at_anything &= !changes.any;
+            driver.polls_any_change &= !changes.any;
             let now = world.now();
-            let from = if driver.acted == Some(now) { now + crate::base::Span::nanos(1) } else { now };
+            let from = if driver.last_acted_at == Some(now) { now + crate::base::Span::nanos(1) } else { now };
             if let Some(tick) = driver.wait.tick(changes, from)
-                && driver.rings.is_none_or(|rings| tick < rings)
+                && driver.wakeup_at.is_none_or(|rings| tick < rings)
             {
                 self.schedule_wakeup(index, tick, world);
             }
@@ -282,31 +288,31 @@ impl ActorRunners {
     }
 
     fn schedule_wakeup(&mut self, index: usize, at: Time, world: &mut World) {
-        let driver = &mut self.drivers[index];
-        driver.alarm += 1;
-        driver.rings = Some(at);
-        let event = Event::Actor { actor: ActorId::from_index(index), alarm: driver.alarm };
+        let driver = &mut self.runners[index];
+        driver.timer_generation += 1;
+        driver.wakeup_at = Some(at);
+        let event = Event::Actor { actor: ActorId::from_index(index), alarm: driver.timer_generation };
         world.effects().queue.push(at, event);
     }
 
     fn reset_timer(&mut self, index: usize, world: &mut World) {
-        let driver = &mut self.drivers[index];
-        if driver.rings == driver.wait.alarm && driver.rings.is_some() {
+        let driver = &mut self.runners[index];
+        if driver.wakeup_at == driver.wait.alarm && driver.wakeup_at.is_some() {
             return;
         }
-        driver.alarm += 1;
-        driver.rings = None;
+        driver.timer_generation += 1;
+        driver.wakeup_at = None;
         if let Some(at) = driver.wait.alarm {
             self.schedule_wakeup(index, at.max(world.now()), world);
         }
     }
 
     fn run_actor(&mut self, index: usize, answers: &[Answer], world: &mut World) {
-        let driver = &mut self.drivers[index];
-        if driver.ended.is_some() || driver.dead {
+        let driver = &mut self.runners[index];
+        if driver.result.is_some() || driver.is_crashed {
             return;
         }
-        let orders = &mut self.orders;
+        let orders = &mut self.command_buffer;
         let api = world.reported(driver.client, &mut self.static_pods);
         driver.wait = driver.actor.act(&world.view(api, &self.static_pods), answers, orders);
         if api.is_err() && world.may_answer(driver.client) {
@@ -315,16 +321,16 @@ impl ActorRunners {
             let next = again.chain(driver.wait.alarm).min();
             driver.wait.alarm = next;
         }
-        driver.looks_at_anything = driver.wait.looks_at_anything();
-        driver.acted = Some(world.now());
+        driver.polls_any_change = driver.wait.looks_at_anything();
+        driver.last_acted_at = Some(world.now());
         let actor = ActorId::from_index(index);
         let client = driver.client;
         if !orders.blocked.is_empty() || !orders.commands.is_empty() {
-            driver.blocked.clear();
-            std::mem::swap(&mut driver.blocked, &mut orders.blocked);
+            driver.wait_reasons.clear();
+            std::mem::swap(&mut driver.wait_reasons, &mut orders.blocked);
         }
         if !orders.remarks.is_empty() {
-            driver.remarks.extend(orders.remarks.drain(..).map(|remark| (world.now(), remark)));
+            driver.log_messages.extend(orders.remarks.drain(..).map(|remark| (world.now(), remark)));
         }
         let facts = &mut world.effects().facts;
         for (unit, phase, begins) in orders.phases.drain(..) {
@@ -338,26 +344,27 @@ impl ActorRunners {
             facts.push(Fact::RolloutIs { app, stage, percent });
         }
         let end_of_facts = facts.len();
-        driver.asked += orders.commands.len() as u32;
+        driver.pending_commands += orders.commands.len() as u32;
         for (order, command) in orders.commands.drain(..) {
-            let number = driver.orders_before + order;
-            driver.orders = number + 1;
+            let number = driver.commands_before_restart + order;
+            driver.commands_issued = number + 1;
             world.order(actor, client, number, command);
         }
         if let Some(ended) = orders.ended.take() {
             // Check for outdated nodes only after the upgrade tool's last commands have run, because they may remove
             // old nodes.
-            let is_checked = index == 0 && self.must_upgrade;
-            let ended = ended.and_then(|()| if is_checked { end_state::check_upgraded(world) } else { Ok(()) });
+            let is_checked = index == 0 && self.must_reach_target_version;
+            let ended =
+                ended.and_then(|()| if is_checked { end_state::check_all_nodes_upgraded(world) } else { Ok(()) });
             world.effects().facts.insert(end_of_facts, Fact::PlanEnded { actor, completed: ended.is_ok() });
-            (driver.ended, driver.ended_at) = (Some(ended), Some(world.now()));
+            (driver.result, driver.ended_at) = (Some(ended), Some(world.now()));
         }
         self.reset_timer(index, world);
     }
 }
 
 /// Describes which writes an admission webhook rejects, and why.
-fn describe_rejection(refusing: &Refusing, world: &World) -> String {
+fn describe_webhook_rejection(refusing: &Refusing, world: &World) -> String {
     let spec = &world.spec().webhooks[refusing.webhook];
     let (operation, resource) = refusing.write;
     let app = &world.spec().apps[spec.app].name;
@@ -368,8 +375,8 @@ fn describe_rejection(refusing: &Refusing, world: &World) -> String {
     format!("admission webhook {} (failurePolicy: Fail) rejects {operation} {resource}: {why}", spec.name)
 }
 
-/// The most node groups for which a blocker message reports a failed instance launch.
-const MAX_LISTED_GROUPS: usize = 2;
+/// The maximum number of node groups whose failed instance launches are named in a blocked upgrade's message.
+const MAX_LISTED_NODE_GROUPS: usize = 2;
 
 /// Appends the root causes that the blocker message `blocker_message` does not mention yet: a Pending pod, an exceeded
 /// quota, failed instance launches (one per node group) and rejecting admission webhooks.
@@ -384,14 +391,15 @@ pub(super) fn append_root_causes(blocker_message: String, world: &World) -> Stri
         format!("; cannot launch a node for {group} in zone {}: {}", refused[at].zone.0 + 1, reason(at))
     };
     let more: String =
-        (0..refused.len()).filter(first_of_its_group).filter(news).map(told).take(MAX_LISTED_GROUPS).collect();
+        (0..refused.len()).filter(first_of_its_group).filter(news).map(told).take(MAX_LISTED_NODE_GROUPS).collect();
     let waiting =
         describe_first_pending_pod(world.spec().apps.ids(), world).filter(|pending| !blocker_message.contains(pending));
-    let hooks = world.api().refusing().map(|refusing| describe_rejection(refusing, world));
+    let hooks = world.api().refusing().map(|refusing| describe_webhook_rejection(refusing, world));
     let hooks: String = hooks.filter(|hook| !blocker_message.contains(hook)).map(|hook| format!("; {hook}")).collect();
-    let quota = world.spec().apps.ids().find_map(|app| existing::describe_exceeded_quota(world, app));
+    let quota = world.spec().apps.ids().find_map(|app| pre_upgrade_problems::describe_exceeded_quota(world, app));
     let causes: String = waiting.into_iter().chain(quota).map(|cause| format!("; {cause}")).collect();
-    // A denial is a root cause if the pod is still there, or if the tool gave up before the operator moved it.
+    // A webhook's eviction denial is a root cause if the pod still exists, or if the upgrade tool's error names the
+    // denial.
     let denial = world.denied_evictions().find_map(|(webhook, pod)| {
         let label = world.store().pod_label(pod, world.spec());
         let is_cause = world.store().pods().now(pod).is_live()
@@ -401,7 +409,7 @@ pub(super) fn append_root_causes(blocker_message: String, world: &World) -> Stri
     blocker_message + &causes + &more + &hooks + &denial.unwrap_or_default()
 }
 
-/// The start of the root cause that a blocker message gives for an eviction that a webhook has denied.
+/// Formats `admission webhook NAME denied the eviction`, the root cause that is added to a blocked upgrade's message.
 pub(super) fn describe_eviction_denial(webhook: WebhookId, world: &World) -> String {
     format!("admission webhook {} denied the eviction", world.spec().webhooks[webhook].name)
 }
@@ -422,9 +430,9 @@ fn pending_pod_clause(app: AppId, world: &World) -> String {
 }
 
 /// Describes one reason why the upgrade tool is waiting.
-fn describe_wait(why: &NotYet, world: &World) -> String {
+fn describe_wait(wait_reason: &NotYet, world: &World) -> String {
     let label = |pod: PodId| (world.store().pod_label(pod, world.spec()), world.store().pods().now(pod));
-    match why {
+    match wait_reason {
         NotYet::BudgetSpent { pod } => {
             let is_operators = world.store().check_operator_pdb(*pod).is_err();
             let (pod, object) = label(*pod);
@@ -444,14 +452,14 @@ fn describe_wait(why: &NotYet, world: &World) -> String {
         }
         NotYet::Terminating { pod } => format!("pod {} is still terminating", label(*pod).0),
         NotYet::Gate(what) => format!("health check has not passed: {what}"),
-        NotYet::Annotation(why) => why.clone(),
+        NotYet::Annotation(wait_reason) => wait_reason.clone(),
         NotYet::ApiSilent => "the API server is not responding".to_owned(),
         NotYet::Pause => "the upgrade tool is in a timed wait".to_owned(),
         NotYet::WindowClosed { opens } => {
             format!("the maintenance window is closed until {} into the run", opens.since(Time::ZERO))
         }
         NotYet::Several(part) => {
-            part.blocked().iter().map(|why| describe_wait(why, world)).collect::<Vec<_>>().join("; ")
+            part.blocked().iter().map(|wait_reason| describe_wait(wait_reason, world)).collect::<Vec<_>>().join("; ")
         }
     }
 }

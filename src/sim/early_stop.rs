@@ -1,7 +1,7 @@
 //! Stops a run early once it has recovered from its fault. When the cluster matches the fault-free run and the upgrade
 //! has moved on, the remainder is taken to be the same as in the fault-free run.
 
-use super::branch::{Begun, Held};
+use super::fork::{Begun, Held};
 use super::outcome::{Reason, Verdict};
 use super::simulation::{Finished, InternalError, LimitReached, Simulation, Watch};
 use super::state::{ClusterHealth, RecoveryCheckGranularity};
@@ -15,8 +15,8 @@ use crate::world::messages::fact::StepPhase;
 /// A fault-free reference run: the cluster state at the start of each upgrade phase, and at the end.
 #[derive(Clone, Debug)]
 pub struct Calm {
-    phases: Vec<(PlanUnit, StepPhase, ClusterHealth)>,
-    end: World,
+    health_at_phase_start: Vec<(PlanUnit, StepPhase, ClusterHealth)>,
+    final_world: World,
 }
 
 impl Calm {
@@ -27,7 +27,7 @@ impl Calm {
     /// # Errors
     /// If a simulator self-check fails.
     pub fn of(plan: &Scenario, seed: u64) -> Result<Option<Calm>, InternalError> {
-        Calm::record_fault_free_run(plan, seed, RecoveryCheckGranularity::Machines, Watch::default())
+        Calm::record_fault_free_run(plan, seed, RecoveryCheckGranularity::PodsPerNode, Watch::default())
     }
 
     /// Records the fault-free run. `granularity` sets how closely a faulted run must match it to count as recovered.
@@ -39,11 +39,13 @@ impl Calm {
     ) -> Result<Option<Calm>, InternalError> {
         let objective = &scenario.objective;
         let sums = objective.max_api_gap.is_some() || objective.max_api_degraded.is_some();
-        // A runbook names nodes and pods, so a later command can fail even though the cluster has recovered.
+        // Never stop a runbook's run early: it names nodes and pods, so a later command can fail although the cluster
+        // has recovered.
         if scenario.runbook().is_some() {
             return Ok(None);
         }
-        // The comparison of cluster states does not cover leaders and data that is catching up.
+        // Stopping early compares cluster states, which omit the leaders and replication lag of replicated
+        // applications.
         let has_hidden_state = !scenario.layout.operators.is_empty();
         if sums
             || has_hidden_state
@@ -66,14 +68,14 @@ impl Calm {
         let outcome = run.finish(scenario, &ending, limit)?.outcome;
         let clean =
             outcome.verdict == Verdict::Holds && outcome.requests.lost == 0 && outcome.requests.exposed_s == 0.0;
-        Ok(clean.then_some(Calm { phases, end }))
+        Ok(clean.then_some(Calm { health_at_phase_start: phases, final_world: end }))
     }
 
     fn is_recovered_at_phase(&self, started_phase: &Begun, run: &Simulation) -> bool {
         let same = |(unit, phase, _): &&(PlanUnit, StepPhase, ClusterHealth)| {
             Some(*unit) == started_phase.unit && *phase == started_phase.phase
         };
-        self.phases.iter().find(same).is_some_and(|(_, _, state)| state.is_restored_in(run))
+        self.health_at_phase_start.iter().find(same).is_some_and(|(_, _, state)| state.is_restored_in(run))
     }
 }
 
@@ -131,16 +133,17 @@ impl Simulation {
     fn is_fault_ineffective(&mut self, scenario: &Scenario, fault_free_health: &Calm) -> Result<bool, InternalError> {
         let Some((at, strike)) = self.faults.sole_pending_fault(&self.world) else { return Ok(false) };
         let is_idle = match strike.repair {
-            Some(mends) => self.world.fault_has_no_further_effect(mends, &fault_free_health.end),
+            Some(mends) => self.world.fault_has_no_further_effect(mends, &fault_free_health.final_world),
             None => self.world.is_noop_fault(strike.disturbance),
         };
         if !is_idle || self.world.effects().queue.next_time() != Some(at) {
             return Ok(false);
         }
-        let events = self.events;
+        let events = self.event_count;
         self.advance(scenario, at + Span::nanos(1))?;
-        // Another event at the same instant may have given the fault a target.
-        Ok(self.events == events + 1 && !self.has_active_faults(fault_free_health))
+        // Require that only the injection ran, because another event at the same instant may have given the fault a
+        // target.
+        Ok(self.event_count == events + 1 && !self.has_active_faults(fault_free_health))
     }
 
     /// Ends the run now and evaluates it. `None` if the partial run is inconclusive.
@@ -158,8 +161,8 @@ impl Simulation {
     /// Whether the faults can still affect the run. A repair without effect does not count. Stale conntrack entries do,
     /// because they drop requests once source ports are reused.
     fn has_active_faults(&self, fault_free_health: &Calm) -> bool {
-        self.faults
-            .has_effective_fault_events(|mends| self.world.fault_has_no_further_effect(mends, &fault_free_health.end))
-            || self.world.traffic().has_pending_conntrack_changes(self.world.now())
+        self.faults.has_effective_fault_events(|mends| {
+            self.world.fault_has_no_further_effect(mends, &fault_free_health.final_world)
+        }) || self.world.traffic().has_pending_conntrack_changes(self.world.now())
     }
 }

@@ -13,8 +13,8 @@ use crate::world::ids::PoolId;
 use crate::world::messages::fact::StepPhase;
 use crate::world::store::NodeReady;
 
-/// The most node groups that an error message lists by name.
-const MAX_LISTED_GROUPS: usize = 3;
+/// The maximum number of node groups that an error message lists by name.
+const MAX_LISTED_NODE_GROUPS: usize = 3;
 const SECONDS_PER_HOUR: f64 = 3600.0;
 
 /// Whether the scenario's strategy is meant to bring the nodes to the target version.
@@ -59,7 +59,7 @@ pub(super) fn outdated_node_count(world: &World) -> u64 {
 ///
 /// # Errors
 /// Counts the nodes that the tool left below the target version.
-pub(super) fn check_upgraded(world: &World) -> Result<(), String> {
+pub(super) fn check_all_nodes_upgraded(world: &World) -> Result<(), String> {
     let (spec, groups) = (world.spec(), outdated_groups(world));
     let total: u64 = groups.values().map(|tally| tally.outdated).sum();
     if total == 0 {
@@ -69,8 +69,8 @@ pub(super) fn check_upgraded(world: &World) -> Result<(), String> {
         let group = pool.map_or("the control plane".to_owned(), |pool| format!("node pool {}", spec.pools[pool].name));
         format!("{} of {} in {group}", tally.outdated, tally.nodes)
     };
-    let mut parts: Vec<String> = groups.iter().take(MAX_LISTED_GROUPS).map(describe).collect();
-    if groups.len() > MAX_LISTED_GROUPS {
+    let mut parts: Vec<String> = groups.iter().take(MAX_LISTED_NODE_GROUPS).map(describe).collect();
+    if groups.len() > MAX_LISTED_NODE_GROUPS {
         parts.push("others in further node pools".to_owned());
     }
     let nodes = if total == 1 { "node was" } else { "nodes were" };
@@ -114,7 +114,7 @@ pub(super) fn extra_capacity_cost(scenario: &Scenario, world: &World) -> Option<
 }
 
 fn upgrade_tool_steps(figures: &Figures) -> impl Iterator<Item = &StepSpan> {
-    // The agent with id 0 is the upgrade tool.
+    // The upgrade tool is always the actor with id 0.
     figures.steps.iter().filter(|step| step.actor.index() == 0)
 }
 

@@ -7,7 +7,7 @@ use super::evidence::{self, EvidenceByWorkload};
 use super::outcome::*;
 use super::runbook::{self, RunbookFailureCause};
 use super::simulation::{LimitReached, Simulation};
-use crate::base::{CollectMap, Id, Span, Time};
+use crate::base::{CollectBTreeMap, Id, Span, Time};
 use crate::observe::applications::QuorumAndLeaderHistory;
 use crate::observe::figures::StepSpan;
 use crate::observe::laws::{self, Breach, Ending, Evidence};
@@ -32,11 +32,11 @@ pub(super) fn build_outcome(
     seed: u64,
     trace: Option<&Trace>,
 ) -> Outcome {
-    let requests = request_figures(run);
+    let requests = collect_request_statistics(run);
     let workloads = evidence::collect_workload_evidence(run, ending);
     let (mut reasons, mut open) =
         (violated_invariants(scenario, run, ending, &requests, &workloads, trace), Vec::new());
-    for (law, shown) in run.own.shown(run.world.now()) {
+    for (law, shown) in run.custom_invariants.shown(run.world.now()) {
         match shown {
             Shown::Broken(breach) => reasons.push(violation_to_reason(law, breach, trace)),
             Shown::NotExercised(breach) => open.push(violation_to_reason(law, breach, trace)),
@@ -52,7 +52,7 @@ pub(super) fn build_outcome(
     };
     reasons.extend(open);
     let now = run.world.now();
-    let figures = &run.figures;
+    let figures = &run.statistics;
     Outcome {
         schema: 1,
         scenario: ScenarioId { name: scenario.name.clone(), hash: scenario.hash.clone() },
@@ -61,7 +61,11 @@ pub(super) fn build_outcome(
         strategy: scenario.strategy.name().to_owned(),
         presets: scenario.presets.clone(),
         never_struck: run.faults.describe_unfired_faults(&run.world),
-        faults_fired: if run.brief { Vec::new() } else { run.faults.fired_faults(&run.world, run.drivers.ended_at()) },
+        faults_fired: if run.totals_only {
+            Vec::new()
+        } else {
+            run.faults.fired_faults(&run.world, run.actors.ended_at())
+        },
         existing_problems: run.existing_problems.to_vec(),
         scaled_to_zero: scenario.spec.apps.iter().filter(|app| app.replicas == 0).map(|app| app.name.clone()).collect(),
         impact: run.collect_client_impact(),
@@ -75,36 +79,36 @@ pub(super) fn build_outcome(
         next_command: Vec::new(),
         upgrade,
         requests,
-        etcd: (!scenario.spec.control_plane.managed).then(|| etcd_figures(run, now)),
-        applications: application_figures(run),
-        restores: figures.restores.iter().map(restore_figures).collect(),
-        api: api_figures(run),
-        probes: probe_figures(run),
-        pods: pod_figures(run),
+        etcd: (!scenario.spec.control_plane.managed).then(|| collect_etcd_statistics(run, now)),
+        applications: collect_replicated_app_statistics(run),
+        restores: figures.restores.iter().map(restore_statistics_from_event).collect(),
+        api: collect_api_statistics(run),
+        probes: collect_probe_statistics(run),
+        pods: collect_pod_statistics(run),
         cost: Cost { extra_node_hours: end_state::span_in_hours(run.world.cloud().extra_machine_time(now)) },
         peak_extra_nodes: run.world.cloud().peak_extra_nodes().into(),
         extra_cost: end_state::extra_capacity_cost(scenario, &run.world),
-        final_nodes: if run.brief { Vec::new() } else { end_state::final_nodes(&run.world) },
+        final_nodes: if run.totals_only { Vec::new() } else { end_state::final_nodes(&run.world) },
         skew_violations: figures.skew.0,
         pdb_violations: figures.budget.0,
-        events: run.events,
+        events: run.event_count,
         sim_seconds: now.secs_f64(),
         digest,
     }
 }
 
-fn api_figures(run: &Simulation) -> ApiFigures {
-    let (gone, gap, _) = run.figures.api_gone.figures(run.world.now());
-    let (degraded, _, _) = run.figures.api_degraded.figures(run.world.now());
+fn collect_api_statistics(run: &Simulation) -> ApiFigures {
+    let (gone, gap, _) = run.statistics.api_gone.figures(run.world.now());
+    let (degraded, _, _) = run.statistics.api_degraded.figures(run.world.now());
     ApiFigures {
         unavailable_s: gone.as_secs_f64(),
         longest_gap_s: gap.as_secs_f64(),
         degraded_s: degraded.as_secs_f64(),
-        errors: run.figures.api_errors,
+        errors: run.statistics.api_errors,
     }
 }
 
-fn restore_figures(fact: &(Time, Fact)) -> RestoreFigures {
+fn restore_statistics_from_event(fact: &(Time, Fact)) -> RestoreFigures {
     let (at, Fact::Restored { age, writes, gone, back, nodes }) = *fact else { return RestoreFigures::default() };
     RestoreFigures {
         at_s: at.secs_f64(),
@@ -117,12 +121,12 @@ fn restore_figures(fact: &(Time, Fact)) -> RestoreFigures {
 }
 
 /// The label of requests that go to the API's load balancer.
-const LOAD_BALANCER: &str = "load-balancer";
+const LOAD_BALANCER_TARGET_LABEL: &str = "load-balancer";
 
-fn probe_figures(run: &Simulation) -> BTreeMap<String, BTreeMap<String, ProbeFigures>> {
+fn collect_probe_statistics(run: &Simulation) -> BTreeMap<String, BTreeMap<String, ProbeFigures>> {
     let seconds = |times: (Time, Time)| [times.0.secs_f64(), times.1.secs_f64()];
     let series = |probe: ProbeId, target: Option<MasterId>| {
-        let counted = run.figures.probed.of(probe, target);
+        let counted = run.statistics.probed.of(probe, target);
         let in_flight = run.world.probes().in_flight(probe, target);
         ProbeFigures {
             sent: counted.ok + counted.failed + in_flight,
@@ -139,7 +143,7 @@ fn probe_figures(run: &Simulation) -> BTreeMap<String, BTreeMap<String, ProbeFig
     let spec = run.world.spec();
     let of_probe = |(probe, asked): (ProbeId, &PlaneProbeSpec)| {
         let label = |target: Option<MasterId>| {
-            target.map_or(LOAD_BALANCER.to_owned(), |master| format!("master-{}", master.index() + 1))
+            target.map_or(LOAD_BALANCER_TARGET_LABEL.to_owned(), |master| format!("master-{}", master.index() + 1))
         };
         let targets = asked.targets(spec.control_plane.replicas).into_iter();
         (asked.name.clone(), targets.map(|target| (label(target), series(probe, target))).collect())
@@ -166,10 +170,10 @@ fn violated_invariants(
     let now = run.world.now();
     let charged = evidence::unaccepted_losses(scenario, run, workloads, requests.lost);
     let evidence = Evidence {
-        figures: &run.figures,
-        exposed: charged.at_risk,
-        lost: charged.lost,
-        ending: (ending, run.figures.last_progress),
+        figures: &run.statistics,
+        exposed: charged.time_at_risk,
+        lost: charged.lost_requests,
+        ending: (ending, run.statistics.last_progress),
         end: now,
         etcd_visible: !scenario.spec.control_plane.managed,
         spec: &scenario.spec,
@@ -202,11 +206,11 @@ fn reason_for_reached_limit(
 ) -> Option<Reason> {
     let message = match limit {
         LimitReached::None => return None,
-        LimitReached::Horizon => format!(
+        LimitReached::SimulatedTime => format!(
             "the simulated time limit of {} (limits.horizon) was reached before the upgrade finished",
             scenario.spec.horizon
         ),
-        LimitReached::Events => {
+        LimitReached::EventCount => {
             format!("the limit of {} simulation events (limits.events) was reached", scenario.limits.events)
         }
     };
@@ -227,7 +231,7 @@ fn causal_chain(invariant: &str, event: u64, trace: &Trace) -> Vec<String> {
 fn lost_request_violations(run: &Simulation, requests: &Requests, trace: Option<&Trace>) -> Vec<Reason> {
     let reason = |kind: Loss| {
         let message = requests.lost_requests_message(kind)?;
-        let first = run.figures.first_lost[kind as usize]?;
+        let first = run.statistics.first_lost[kind as usize]?;
         let shows = |record: &Record| matches!(record.fact, Fact::RequestsLost { loss, .. } if loss == kind);
         Some(Reason {
             law: laws::NO_LOSS.to_owned(),
@@ -239,9 +243,9 @@ fn lost_request_violations(run: &Simulation, requests: &Requests, trace: Option<
     Loss::ALL.into_iter().filter_map(reason).collect()
 }
 
-fn request_figures(run: &Simulation) -> Requests {
+fn collect_request_statistics(run: &Simulation) -> Requests {
     let spec = run.world.spec();
-    let first = run.figures.first_lost.iter().flatten().map(|first| first.at).min();
+    let first = run.statistics.first_lost.iter().flatten().map(|first| first.at).min();
     let mut all = Requests { first_lost_s: first.map(Time::secs_f64), ..Requests::default() };
     for (group, ledger) in run.world.traffic().ledgers().entries() {
         let asked = &spec.groups[group];
@@ -276,12 +280,12 @@ fn request_figures(run: &Simulation) -> Requests {
                 *all.by_cause.entry(loss.name().to_owned()).or_default() += count;
             }
         }
-        if !run.brief {
+        if !run.totals_only {
             add_request_counts(all.by_app.entry(app.name.clone()).or_default(), &share);
             all.by_client.insert(format!("{}/{}", app.name, asked.name), share);
         }
     }
-    all.exposed_s = run.figures.exposed.total(run.world.now()).as_secs_f64();
+    all.exposed_s = run.statistics.exposed.total(run.world.now()).as_secs_f64();
     all
 }
 
@@ -299,8 +303,8 @@ fn add_request_counts(whole: &mut Share, part: &Share) {
     }
 }
 
-fn etcd_figures(run: &Simulation, now: Time) -> EtcdFigures {
-    let quorum = &run.figures.quorum;
+fn collect_etcd_statistics(run: &Simulation, now: Time) -> EtcdFigures {
+    let quorum = &run.statistics.quorum;
     let (lost, _, breaks) = quorum.broken.figures(now);
     let (leaderless, _, _) = quorum.leaderless.figures(now);
     EtcdFigures {
@@ -313,29 +317,29 @@ fn etcd_figures(run: &Simulation, now: Time) -> EtcdFigures {
     }
 }
 
-fn application_figures(run: &Simulation) -> BTreeMap<String, ApplicationFigures> {
+fn collect_replicated_app_statistics(run: &Simulation) -> BTreeMap<String, ApplicationFigures> {
     let figures = |history: &QuorumAndLeaderHistory| {
-        let (lost, _, breaks) = history.broken.figures(run.world.now());
+        let (lost, _, breaks) = history.without_quorum.figures(run.world.now());
         ApplicationFigures {
             quorum_breaks: breaks,
             quorum_lost_s: lost.as_secs_f64(),
             leader_changes: history.leader_changes,
             no_leader_s: history.leaderless.figures(run.world.now()).0.as_secs_f64(),
-            min_margin: history.tightest.map(|state| state.spare_members()),
-            min_members: history.tightest.map(|state| state.up.into()),
+            min_margin: history.lowest_margin.map(|state| state.spare_members()),
+            min_members: history.lowest_margin.map(|state| state.members_up.into()),
         }
     };
-    let all = run.figures.applications.0.iter();
+    let all = run.statistics.replicated_apps.0.iter();
     all.map(|(app, history)| (run.world.spec().apps[*app].name.clone(), figures(history))).collect_map()
 }
 
-fn pod_figures(run: &Simulation) -> PodFigures {
+fn collect_pod_statistics(run: &Simulation) -> PodFigures {
     let names = run.world.spec().apps.iter().map(|app| app.name.clone());
-    let ready = run.figures.apps.iter().map(|app| u64::from(app.healthy_min));
+    let ready = run.statistics.apps.iter().map(|app| u64::from(app.healthy_min));
     PodFigures {
-        moves: run.figures.moves(),
-        max_moves_of_one: run.figures.apps.iter().map(|app| app.moves_max).max().unwrap_or(0),
-        min_ready: if run.brief { BTreeMap::new() } else { names.zip(ready).collect() },
+        moves: run.statistics.moves(),
+        max_moves_of_one: run.statistics.apps.iter().map(|app| app.moves_max).max().unwrap_or(0),
+        min_ready: if run.totals_only { BTreeMap::new() } else { names.zip(ready).collect() },
     }
 }
 
@@ -346,11 +350,11 @@ fn upgrade_summary(scenario: &Scenario, run: &Simulation, ending: &Ending) -> Up
         Ending::Stalled(why) => (UpgradeResult::Stalled, Some(why.clone())),
         Ending::Horizon(why) => (UpgradeResult::Horizon, Some(why.clone())),
     };
-    let remarks = run.drivers.log_messages().into_iter().map(|(at, text)| Remark { at_s: at.secs_f64(), text });
+    let remarks = run.actors.log_messages().into_iter().map(|(at, text)| Remark { at_s: at.secs_f64(), text });
     let pdb_block = blocker.as_deref().and_then(|blocker| classify_pdb_block(run, blocker));
-    let rollback = run.drivers.ended_at().and_then(|end| end_state::rollback_duration(&run.figures, end));
-    let window = run.drivers.maintenance_window();
-    let runbook = run.drivers.runbook().filter(|_| !run.brief);
+    let rollback = run.actors.ended_at().and_then(|end| end_state::rollback_duration(&run.statistics, end));
+    let window = run.actors.maintenance_window();
+    let runbook = run.actors.runbook().filter(|_| !run.totals_only);
     let is_behind = result != UpgradeResult::Completed && end_state::requires_target_version(scenario);
     Upgrade {
         result,
@@ -359,7 +363,7 @@ fn upgrade_summary(scenario: &Scenario, run: &Simulation, ending: &Ending) -> Up
         outdated_nodes: if is_behind { end_state::outdated_node_count(&run.world) } else { 0 },
         rolled_back: rollback.is_some(),
         rollback_s: rollback.map(Span::as_secs_f64),
-        maintenance_windows: window.and_then(|window| end_state::maintenance_windows_used(&run.figures, window)),
+        maintenance_windows: window.and_then(|window| end_state::maintenance_windows_used(&run.statistics, window)),
         steps: Vec::new(),
         remarks: remarks.collect(),
         commands: runbook.map(runbook::command_results).unwrap_or_default(),
@@ -371,7 +375,7 @@ fn upgrade_summary(scenario: &Scenario, run: &Simulation, ending: &Ending) -> Up
 /// The time from the start of the upgrade tool until its last progress, or until a simulation limit.
 fn upgrade_duration(scenario: &Scenario, run: &Simulation, ending: &Ending) -> Span {
     let end = match ending {
-        Ending::Completed | Ending::Failed(_) | Ending::Stalled(_) => run.figures.last_progress,
+        Ending::Completed | Ending::Failed(_) | Ending::Stalled(_) => run.statistics.last_progress,
         Ending::Horizon(_) => run.world.now(),
     };
     end.since(Time::ZERO + scenario.strategy.start())
@@ -397,13 +401,14 @@ fn duration_violation(scenario: &Scenario, run: &Simulation, ending: &Ending, up
 
 /// How PodDisruptionBudgets blocked an upgrade that ended with this blocker, if they did.
 fn classify_pdb_block(run: &Simulation, blocker_message: &str) -> Option<PdbBlock> {
-    // A tool that fails at once never waits, so its error is the only evidence.
+    // An upgrade tool that fails immediately never waits for an eviction, so only its error message shows the PDB
+    // problem.
     let overlapping = blocker_message.contains(ApiError::SeveralBudgets.name());
     let rejected = unsatisfiable_pdb_error(run.world.spec()).is_some_and(|error| blocker_message.contains(&error));
     overlapping
         .then_some(PdbBlock::Overlapping)
         .or_else(|| rejected.then_some(PdbBlock::Exhausted))
-        .or_else(|| run.drivers.pdb_block_of_last_wait())
+        .or_else(|| run.actors.pdb_block_of_last_wait())
 }
 
 /// Converts upgrade phases to their reported form. `node_names` holds the node names, indexed by node id.

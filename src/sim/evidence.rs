@@ -1,10 +1,10 @@
-//! What a finished run shows about each workload. Findings and advice are derived from this.
+//! Collects the problems observed for each workload in a finished run, from which findings and advice are derived.
 
 use std::collections::BTreeMap;
 
 use super::Simulation;
 use super::actors::describe_eviction_denial;
-use super::existing::describe_exceeded_quota;
+use super::pre_upgrade_problems::describe_exceeded_quota;
 use crate::base::Span;
 use crate::observe::applications::QuorumState;
 use crate::observe::covered::Covered;
@@ -20,26 +20,26 @@ use crate::world::ids::{AppId, GroupId, PodId};
 /// endpoint update takes, during which a client with a single connection also fails completely.
 const MIN_OUTAGE_DURATION: Span = Span::secs(5);
 
-/// What a run shows about one workload.
+/// The problems observed for one workload during a run, such as lost requests, downtime and blocked evictions.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct WorkloadEvidence {
     /// How long requests could fail because of this workload.
-    pub(crate) at_risk: Span,
-    pub(crate) lost: u64,
+    pub(crate) time_at_risk: Span,
+    pub(crate) lost_requests: u64,
     /// Whether all requests of some clients failed for a time.
     pub(crate) had_outage: bool,
     /// Each way in which requests failed, with the first trace event that shows it, longest lasting first.
     pub(crate) symptoms: Vec<(FailureSymptom, Heard)>,
     /// The client groups whose requests were at risk.
-    pub(crate) groups: Vec<GroupId>,
+    pub(crate) client_groups_at_risk: Vec<GroupId>,
     pub(crate) downtime: Option<Downtime>,
     pub(crate) pdb_violation: Option<Heard>,
-    /// How the replicated application that the workload stands for first lost quorum, and its total time without.
+    /// How the workload's replicated application first lost quorum, and its total time without quorum.
     pub(crate) quorum_loss: Option<(QuorumState, Span)>,
     /// The number of Ready pods at the end, if that is too few for the workload to be available.
-    pub(crate) unavailable: Option<u32>,
+    pub(crate) ready_pods_if_unavailable: Option<u32>,
     /// Why a pod cannot be created or scheduled at the end.
-    pub(crate) pending: Option<String>,
+    pub(crate) pending_reason: Option<String>,
     /// The workload's state when the upgrade stopped early. Empty if the upgrade completed.
     pub(crate) at_stop: WorkloadStateAtStop,
     pub(crate) delayed_queries: DelayedDnsQueryTime,
@@ -49,7 +49,7 @@ pub(crate) struct WorkloadEvidence {
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct DelayedDnsQueryTime {
     pub(crate) total: Span,
-    /// The part of `total` in which no request was at risk for another reason.
+    /// The part of `total` during which no request was at risk of being dropped for another reason.
     pub(crate) beyond_other_risks: Span,
 }
 
@@ -60,65 +60,66 @@ pub(crate) struct WorkloadStateAtStop {
     pub(crate) awaits_drain: bool,
     /// A PodDisruptionBudget blocks the eviction of a pod.
     pub(crate) is_held_by_pdb: bool,
-    /// The first refused eviction of a pod that a PodDisruptionBudget protects. Some tools check PodDisruptionBudgets
-    /// without trying to evict.
-    pub(crate) refusal: Option<Heard>,
-    /// The upgrade tool waits because of some annotation, not necessarily this workload's.
+    /// The first refused eviction of a pod that a PodDisruptionBudget protects. May be `None` although a PDB blocks,
+    /// because some tools check PDBs without trying to evict.
+    pub(crate) first_refused_eviction: Option<Heard>,
+    /// Whether an annotation is blocking the upgrade tool. The annotation is not necessarily this workload's.
     pub(crate) tool_awaits_annotation: bool,
     pub(crate) has_unready_pod: bool,
     /// An admission webhook that the workload serves rejects writes.
-    pub(crate) rejects_writes: bool,
+    pub(crate) webhook_rejects_writes: bool,
     /// An admission webhook that the workload serves has denied an eviction that the upgrade needs.
-    pub(crate) denies_evictions: bool,
+    pub(crate) webhook_denies_evictions: bool,
 }
 
 impl WorkloadEvidence {
     /// The severity of the harm to the workload's requests, if there is any.
     pub(crate) fn request_failure_severity(&self) -> Option<Severity> {
         let severity = if self.had_outage || self.quorum_loss.is_some() { Severity::Outage } else { Severity::Errors };
-        (self.lost > 0 || !self.at_risk.is_zero()).then_some(severity)
+        (self.lost_requests > 0 || !self.time_at_risk.is_zero()).then_some(severity)
     }
 
     /// Whether the scenario accepts the harm to the workload's requests, by its severity or by its duration.
     pub(crate) fn is_harm_accepted(&self, scenario: &Scenario, app: AppId, severity: Severity) -> bool {
-        let is_within = |limit: &Span| self.unavailable.is_none() && self.at_risk <= *limit;
+        let is_within = |limit: &Span| self.ready_pods_if_unavailable.is_none() && self.time_at_risk <= *limit;
         scenario.accepts_finding(app, severity) || scenario.time_at_risk_limits().get(&app).is_some_and(is_within)
     }
 }
 
-/// What a run shows about each workload, for the workloads with something to report.
+/// The problems observed during a run, by workload. Workloads with nothing to report are omitted.
 pub(crate) type EvidenceByWorkload = BTreeMap<AppId, WorkloadEvidence>;
 
-/// Collects what the run shows about each workload. Empty for a run that does not attribute harm to workloads.
+/// Collects the problems observed for each workload. Empty for a run that does not attribute harm to workloads.
 pub(super) fn collect_workload_evidence(run: &Simulation, ending: &Ending) -> EvidenceByWorkload {
-    let Some(harms) = &run.harms else { return EvidenceByWorkload::new() };
+    let Some(harms) = &run.impact_tracker else { return EvidenceByWorkload::new() };
     let (world, spec) = (&run.world, run.world.spec());
     let mut all: EvidenceByWorkload =
         harms.workloads.iter().map(|(app, harm)| (*app, evidence_from_impact(world, *app, harm))).collect();
-    for (app, _) in availability::down(&run.figures, spec) {
-        all.entry(app).or_default().unavailable = Some(run.figures.apps[app].healthy);
+    for (app, _) in availability::down(&run.statistics, spec) {
+        all.entry(app).or_default().ready_pods_if_unavailable = Some(run.statistics.apps[app].healthy);
     }
     record_delayed_dns_queries(run, &mut all);
-    for (app, history) in &run.figures.applications.0 {
-        if let Some(state) = history.first_break {
-            all.entry(*app).or_default().quorum_loss = Some((state, history.broken.figures(world.now()).0));
+    for (app, history) in &run.statistics.replicated_apps.0 {
+        if let Some(state) = history.first_quorum_loss {
+            all.entry(*app).or_default().quorum_loss = Some((state, history.without_quorum.figures(world.now()).0));
         }
     }
     if let Ending::Failed(why) | Ending::Stalled(why) | Ending::Horizon(why) = ending {
         record_workload_states_at_stop(run, &mut all);
-        // The operator may have moved the pod since the tool gave up, so only the tool's last message shows the denial.
+        // An operator may have moved the pod after the upgrade tool gave up. The webhook's eviction denial then appears
+        // only in the tool's last message.
         for (_, webhook) in
             spec.webhooks.entries().filter(|(id, _)| why.contains(&describe_eviction_denial(*id, world)))
         {
-            all.entry(webhook.app).or_default().at_stop.denies_evictions = true;
+            all.entry(webhook.app).or_default().at_stop.webhook_denies_evictions = true;
         }
-        for (pod, refusal) in &harms.refused {
+        for (pod, refusal) in &harms.refused_evictions {
             let at_stop = &mut all.entry(world.store().pods().app(*pod)).or_default().at_stop;
-            (at_stop.is_held_by_pdb, at_stop.refusal) = (true, Some(*refusal));
+            (at_stop.is_held_by_pdb, at_stop.first_refused_eviction) = (true, Some(*refusal));
         }
     }
     for (app, evidence) in &mut all {
-        evidence.pending = pending_reason(world, *app);
+        evidence.pending_reason = pending_reason(world, *app);
     }
     all
 }
@@ -133,13 +134,13 @@ fn evidence_from_impact(world: &World, app: AppId, harm: &WorkloadImpact) -> Wor
             && world.traffic().ledgers()[*group].longest_outage >= MIN_OUTAGE_DURATION
     };
     let has_no_backend =
-        [FailureSymptom::NoEndpoints, FailureSymptom::NoTargets].iter().any(|it| harm.symptoms.contains_key(it));
+        [FailureSymptom::NoEndpoints, FailureSymptom::NoHealthyTargets].iter().any(|it| harm.symptoms.contains_key(it));
     WorkloadEvidence {
-        at_risk,
-        lost: harm.symptoms.values().map(|effect| effect.lost).sum(),
-        had_outage: has_no_backend || at_risk >= MIN_OUTAGE_DURATION && harm.groups.iter().any(fails_completely),
-        symptoms: symptoms.into_iter().map(|(symptom, effect)| (*symptom, effect.first)).collect(),
-        groups: harm.groups.iter().copied().collect(),
+        time_at_risk: at_risk,
+        lost_requests: harm.symptoms.values().map(|effect| effect.lost).sum(),
+        had_outage: has_no_backend || at_risk >= MIN_OUTAGE_DURATION && harm.client_groups.iter().any(fails_completely),
+        symptoms: symptoms.into_iter().map(|(symptom, effect)| (*symptom, effect.first_event)).collect(),
+        client_groups_at_risk: harm.client_groups.iter().copied().collect(),
         downtime: harm.longest_downtime(now),
         pdb_violation: harm.pdb_violation,
         ..WorkloadEvidence::default()
@@ -154,7 +155,7 @@ fn record_delayed_dns_queries(run: &Simulation, all: &mut EvidenceByWorkload) {
         world.traffic().dns_delay_periods(group, now).for_each(|(from, to)| delayed.add(from, to));
         by_server.entry(world.spec().groups[group].app).or_default().push(delayed);
     }
-    let mut counted = vec![&run.figures.exposed];
+    let mut counted = vec![&run.statistics.exposed];
     for (app, delayed) in by_server.iter().filter(|(_, delayed)| !Covered::union_duration(*delayed, now).is_zero()) {
         let before = Covered::union_duration(counted.iter().copied(), now);
         counted.extend(delayed);
@@ -173,7 +174,7 @@ fn record_workload_states_at_stop(run: &Simulation, evidence_by_workload: &mut E
             is_old && node.pool.is_none_or(|pool| spec.pools[pool].upgrade)
         })
     };
-    let tool_awaits_annotation = run.drivers.wait_reasons().any(|wait| matches!(wait, NotYet::Annotation(_)));
+    let tool_awaits_annotation = run.actors.wait_reasons().any(|wait| matches!(wait, NotYet::Annotation(_)));
     for app in spec.apps.ids() {
         evidence_by_workload.entry(app).or_default().at_stop = WorkloadStateAtStop {
             awaits_drain: store.pods_of(app).iter().any(awaits_drain),
@@ -182,13 +183,14 @@ fn record_workload_states_at_stop(run: &Simulation, evidence_by_workload: &mut E
             ..WorkloadStateAtStop::default()
         };
     }
-    for wait in run.drivers.wait_reasons() {
+    for wait in run.actors.wait_reasons() {
         if let NotYet::BudgetSpent { pod } | NotYet::SeveralBudgets { pod } = wait {
             evidence_by_workload.entry(store.pods().app(*pod)).or_default().at_stop.is_held_by_pdb = true;
         }
     }
     for refusing in world.api().refusing() {
-        evidence_by_workload.entry(spec.webhooks[refusing.webhook].app).or_default().at_stop.rejects_writes = true;
+        evidence_by_workload.entry(spec.webhooks[refusing.webhook].app).or_default().at_stop.webhook_rejects_writes =
+            true;
     }
 }
 
@@ -199,8 +201,8 @@ fn pending_reason(world: &World, app: AppId) -> Option<String> {
 
 /// The lost requests and the time at risk that count against the scenario's limits.
 pub(super) struct UnacceptedLosses {
-    pub(super) lost: u64,
-    pub(super) at_risk: Span,
+    pub(super) lost_requests: u64,
+    pub(super) time_at_risk: Span,
 }
 
 /// The lost requests and time at risk of all workloads, except those whose problems the user has accepted. `total_lost`
@@ -218,18 +220,18 @@ pub(super) fn unaccepted_losses(
             it.request_failure_severity().is_some_and(|severity| it.is_harm_accepted(scenario, *app, severity))
         })
     };
-    let Some(harms) = run.harms.as_ref().filter(|_| workloads.keys().any(is_accepted)) else {
-        return UnacceptedLosses { lost: total_lost, at_risk: run.figures.exposed.total(now) };
+    let Some(harms) = run.impact_tracker.as_ref().filter(|_| workloads.keys().any(is_accepted)) else {
+        return UnacceptedLosses { lost_requests: total_lost, time_at_risk: run.statistics.exposed.total(now) };
     };
     let effects =
         || harms.workloads.iter().filter(|(app, _)| !is_accepted(app)).flat_map(|(_, harm)| harm.symptoms.values());
     UnacceptedLosses {
-        lost: effects().map(|effect| effect.lost).sum(),
-        at_risk: Covered::union_duration(effects().map(|effect| &effect.at_risk), now),
+        lost_requests: effects().map(|effect| effect.lost).sum(),
+        time_at_risk: Covered::union_duration(effects().map(|effect| &effect.at_risk), now),
     }
 }
 
 /// Whether every workload that is unavailable at the end has its outage accepted.
 pub(super) fn is_unavailability_accepted(scenario: &Scenario, run: &Simulation) -> bool {
-    availability::down(&run.figures, &scenario.spec).all(|(app, _)| scenario.accepts_finding(app, Severity::Outage))
+    availability::down(&run.statistics, &scenario.spec).all(|(app, _)| scenario.accepts_finding(app, Severity::Outage))
 }

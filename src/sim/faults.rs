@@ -13,7 +13,7 @@ use crate::base::{Id, Name, Ratio, Span, Time};
 use crate::engine::Draws;
 use crate::fault::{Aim, FaultSpec, PlanUnit, Strike, Target, Trigger, Victim};
 use crate::observe::Heard;
-use crate::scenario::{RUNBOOK_TRIGGER, Scenario};
+use crate::scenario::{RUNBOOK_FAULT_PLACEHOLDER_TRIGGER, Scenario};
 use crate::world::cluster::World;
 use crate::world::ids::{FaultId, MasterId};
 use crate::world::messages::disturbance::Disturbance;
@@ -28,32 +28,32 @@ pub(super) struct FaultInjector {
     specs: Arc<[FaultSpec]>,
     states: Vec<FaultState>,
     /// For each fault that was injected, the time of the first injection and the number of injections.
-    fired: Vec<Option<(Time, u64)>>,
+    first_injection_and_count: Vec<Option<(Time, u64)>>,
     /// The index and threshold of each fault that is triggered by upgrade progress, such as `at = "50%"`.
-    shares: Arc<[(usize, Ratio)]>,
+    progress_triggers: Arc<[(usize, Ratio)]>,
     /// Upgrade progress. Tracked only if some fault is triggered by it.
     progress: UpgradeProgress,
     /// The random source for the intervals between arrivals of rate-based faults.
-    draws: Draws,
+    random_source: Draws,
     /// The random stream of each fault. Only rate-based faults use their stream.
-    clocks: Vec<FaultTimeRandomStream>,
+    random_streams: Vec<FaultTimeRandomStream>,
     /// Number of scheduled injections and repairs. Arrivals of rate-based faults are not counted, because they never
     /// end.
-    due: u32,
+    scheduled_count: u32,
     /// The time of the latest injection or repair.
-    acted: Time,
+    last_activity_at: Time,
     /// Scheduled changes to the cluster that belong to no fault. Their ids count down from `u32::MAX`.
-    scripted: Vec<ScriptedChange>,
+    scripted_changes: Vec<ScriptedChange>,
     /// Predetermined injection times that replace the random ones of recurring faults at the start of the run.
-    arrivals: Option<Arc<FixedFaultTimes>>,
+    fixed_times: Option<Arc<FixedFaultTimes>>,
 }
 
 /// A change other than a fault that a control run (a run without the upgrade) makes to the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ScriptedChange {
-    Disturb(Disturbance),
+    ApplyDisturbance(Disturbance),
     /// Connects all load-balanced API clients to this API server.
-    GatherClients(MasterId),
+    MoveClientsToApiServer(MasterId),
 }
 
 /// Predetermined times for all injections of randomly recurring faults before `until`. Later injections are random as
@@ -71,20 +71,20 @@ struct FaultTimeRandomStream {
     /// The stream's name: fault kind, target, and an ordinal if several faults share kind and target.
     name: Name,
     /// Number of intervals between injections that have been sampled so far.
-    drawn: u64,
+    sample_count: u64,
 }
 
 /// The lifecycle state of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum FaultState {
-    /// Waiting for its trigger, such as an upgrade phase.
-    Waits,
-    /// Scheduled for this time. Queued events for any other time are ignored.
-    Armed(Time),
+    /// The fault is waiting for its trigger, such as an upgrade phase.
+    AwaitingTrigger,
+    /// The fault is scheduled for the given time. Queued events for any other time are ignored.
+    Scheduled(Time),
     /// The fault has been injected. Holds the action that will repair it, if there is one.
-    Struck(Option<Disturbance>),
-    /// Repaired, or finished without needing a repair.
-    Over,
+    Injected(Option<Disturbance>),
+    /// The fault was repaired, or ended without needing a repair.
+    Finished,
 }
 
 impl FaultInjector {
@@ -93,17 +93,17 @@ impl FaultInjector {
         let specs: Arc<[FaultSpec]> = scenario.faults.clone().into();
         let shares: Arc<[(usize, Ratio)]> = scenario.fault_progress_triggers().collect();
         let mut faults = FaultInjector {
-            clocks: arrival_streams(&specs, world),
-            states: vec![FaultState::Waits; specs.len()],
-            fired: vec![None; specs.len()],
+            random_streams: fault_arrival_random_streams(&specs, world),
+            states: vec![FaultState::AwaitingTrigger; specs.len()],
+            first_injection_and_count: vec![None; specs.len()],
             progress: if shares.is_empty() { UpgradeProgress::default() } else { UpgradeProgress::new(world) },
-            shares,
+            progress_triggers: shares,
             specs,
-            draws,
-            due: 0,
-            acted: Time::ZERO,
-            scripted: Vec::new(),
-            arrivals: None,
+            random_source: draws,
+            scheduled_count: 0,
+            last_activity_at: Time::ZERO,
+            scripted_changes: Vec::new(),
+            fixed_times: None,
         };
         for index in 0..faults.specs.len() {
             match faults.specs[index].trigger {
@@ -120,9 +120,12 @@ impl FaultInjector {
         self.specs.iter().map(|spec| fault_label(spec, world)).collect()
     }
 
-    /// The share of the upgrade at which a fault fires, if that is its trigger.
+    /// The fraction of the upgrade's progress at which a fault fires, if that is its trigger.
     fn trigger_progress_fraction(&self, fault_index: usize) -> Option<Ratio> {
-        self.shares.binary_search_by_key(&fault_index, |(fault, _)| *fault).ok().map(|found| self.shares[found].1)
+        self.progress_triggers
+            .binary_search_by_key(&fault_index, |(fault, _)| *fault)
+            .ok()
+            .map(|found| self.progress_triggers[found].1)
     }
 
     /// Describes the faults that were never injected, with their triggers. Recurring faults need not fire.
@@ -131,13 +134,16 @@ impl FaultInjector {
             let spec = &self.specs[index];
             let trigger = match (self.trigger_progress_fraction(index), spec.trigger) {
                 (_, Trigger::Every(_)) => return None,
-                (_, RUNBOOK_TRIGGER) => "a line of the runbook".to_owned(),
+                (_, RUNBOOK_FAULT_PLACEHOLDER_TRIGGER) => "a line of the runbook".to_owned(),
                 (Some(share), _) => format!("{share} of the upgrade"),
                 (None, trigger) => trigger.keys(world.spec()).into_iter().next()?.1,
             };
             Some(format!("{}, scheduled for {trigger}", fault_label(spec, world)))
         };
-        (0..self.specs.len()).filter(|index| self.fired[*index].is_none()).filter_map(describe).collect()
+        (0..self.specs.len())
+            .filter(|index| self.first_injection_and_count[*index].is_none())
+            .filter_map(describe)
+            .collect()
     }
 
     /// The faults that were injected, in the scenario's order. `upgrade_end` is when the upgrade tool ended, if it has.
@@ -154,15 +160,16 @@ impl FaultInjector {
                 is_recurring,
             })
         };
-        self.specs.iter().zip(&self.fired).filter_map(describe).collect()
+        self.specs.iter().zip(&self.first_injection_and_count).filter_map(describe).collect()
     }
 
     /// Adds a fault that fires at `at`, or on its own trigger if `at` is `None`.
     pub(super) fn add_fault(&mut self, fault: FaultSpec, at: Option<Time>, world: &mut World) {
-        self.clocks.push(FaultTimeRandomStream { name: random_stream_name(&self.specs, &fault, world), drawn: 0 });
+        self.random_streams
+            .push(FaultTimeRandomStream { name: random_stream_name(&self.specs, &fault, world), sample_count: 0 });
         self.specs = self.specs.iter().cloned().chain([fault]).collect();
-        self.states.push(FaultState::Waits);
-        self.fired.push(None);
+        self.states.push(FaultState::AwaitingTrigger);
+        self.first_injection_and_count.push(None);
         if let Some(at) = at {
             self.schedule(self.states.len() - 1, at, world);
         }
@@ -179,12 +186,12 @@ impl FaultInjector {
     ) {
         let index = self.states.len();
         self.add_fault(fault, None, world);
-        self.set_state(index, FaultState::Armed(at));
+        self.set_state(index, FaultState::Scheduled(at));
         world.effects().queue.push_backdated(scheduled_event_count, at, Event::Fault(FaultId::from_index(index)));
     }
 
     fn schedule(&mut self, index: usize, at: Time, world: &mut World) {
-        self.set_state(index, FaultState::Armed(at));
+        self.set_state(index, FaultState::Scheduled(at));
         world.effects().queue.push(at, Event::Fault(FaultId::from_index(index)));
     }
 
@@ -192,22 +199,22 @@ impl FaultInjector {
     fn set_state(&mut self, index: usize, state: FaultState) -> FaultState {
         let rated = matches!(self.specs[index].trigger, Trigger::Every(_));
         let due = |state: FaultState| match state {
-            FaultState::Armed(_) => !rated,
-            FaultState::Struck(mends) => mends.is_some(),
-            FaultState::Waits | FaultState::Over => false,
+            FaultState::Scheduled(_) => !rated,
+            FaultState::Injected(mends) => mends.is_some(),
+            FaultState::AwaitingTrigger | FaultState::Finished => false,
         };
         let before = std::mem::replace(&mut self.states[index], state);
-        self.due = self.due + u32::from(due(state)) - u32::from(due(before));
+        self.scheduled_count = self.scheduled_count + u32::from(due(state)) - u32::from(due(before));
         before
     }
 
     fn schedule_next_recurrence(&mut self, index: usize, mean_interval: Span, world: &mut World) {
-        let clock = &mut self.clocks[index];
-        let mut draw = self.draws.at(Purpose::FaultArrival as u16, clock.name, clock.drawn);
-        clock.drawn += 1;
+        let clock = &mut self.random_streams[index];
+        let mut draw = self.random_source.at(Purpose::FaultArrival as u16, clock.name, clock.sample_count);
+        clock.sample_count += 1;
         let wait = Span::nanos((draw.exponential() * mean_interval.as_nanos() as f64) as u64).max(Span::nanos(1));
         let now = world.now();
-        let at = self.arrivals.as_ref().map_or(now + wait, |fixed| {
+        let at = self.fixed_times.as_ref().map_or(now + wait, |fixed| {
             let next = fixed.times.iter().find(|(at, fault)| *fault == index && *at > now);
             next.map_or(now.max(fixed.until) + wait, |(at, _)| *at)
         });
@@ -217,25 +224,25 @@ impl FaultInjector {
     /// Sets predetermined injection times for randomly recurring faults early in the run. Call it before the run
     /// starts.
     pub(super) fn set_fixed_arrivals(&mut self, arrivals: FixedFaultTimes, world: &mut World) {
-        self.arrivals = Some(Arc::new(arrivals));
+        self.fixed_times = Some(Arc::new(arrivals));
         self.resample_recurring_fault_times(world);
     }
 
     /// Schedules a change to the cluster at `at` that is not reported as a fault.
     pub(super) fn schedule_scripted_change(&mut self, at: Time, change: ScriptedChange, world: &mut World) {
-        world.effects().queue.push(at, Event::Fault(FaultId(u32::MAX - self.scripted.len() as u32)));
-        self.scripted.push(change);
+        world.effects().queue.push(at, Event::Fault(FaultId(u32::MAX - self.scripted_changes.len() as u32)));
+        self.scripted_changes.push(change);
     }
 
     /// Resamples the pending arrivals of rate-based faults from another seed. All other random streams are unchanged.
     pub(super) fn reseed(&mut self, seed: u64, world: &mut World) {
-        self.draws = Draws::new(seed, Purpose::COUNT);
+        self.random_source = Draws::new(seed, Purpose::COUNT);
         self.resample_recurring_fault_times(world);
     }
 
     fn resample_recurring_fault_times(&mut self, world: &mut World) {
         for index in 0..self.specs.len() {
-            if let (Trigger::Every(mean), FaultState::Armed(_)) = (self.specs[index].trigger, self.states[index]) {
+            if let (Trigger::Every(mean), FaultState::Scheduled(_)) = (self.specs[index].trigger, self.states[index]) {
                 self.schedule_next_recurrence(index, mean, world);
             }
         }
@@ -243,19 +250,19 @@ impl FaultInjector {
 
     /// Whether an injection or repair is still scheduled, not counting arrivals of rate-based faults.
     pub(super) fn has_scheduled_fault_events(&self) -> bool {
-        self.due > 0
+        self.scheduled_count > 0
     }
 
     /// Whether an injection or repair is still scheduled, ignoring repairs that `is_noop_repair` reports as having no
     /// effect.
     pub(super) fn has_effective_fault_events(&self, is_noop_repair: impl Fn(Disturbance) -> bool) -> bool {
-        let past = |state: &&FaultState| matches!(state, FaultState::Struck(Some(mends)) if is_noop_repair(*mends));
-        self.due > 0 && self.states.iter().filter(past).count() < self.due as usize
+        let past = |state: &&FaultState| matches!(state, FaultState::Injected(Some(mends)) if is_noop_repair(*mends));
+        self.scheduled_count > 0 && self.states.iter().filter(past).count() < self.scheduled_count as usize
     }
 
     /// If the run has exactly one fault and it has yet to fire: its time, and its effect on the current cluster state.
     pub(super) fn sole_pending_fault(&self, world: &World) -> Option<(Time, Strike)> {
-        let ([spec], [FaultState::Armed(at)]) = (&self.specs[..], &self.states[..]) else { return None };
+        let ([spec], [FaultState::Scheduled(at)]) = (&self.specs[..], &self.states[..]) else { return None };
         let (disturbance, repair) = spec.strike(resolve_target(spec.target, spec.kind.aim, world)?)?;
         Some((*at, Strike { disturbance, repair: repair.map(|(_, mends)| mends) }))
     }
@@ -263,68 +270,70 @@ impl FaultInjector {
     /// The time of the latest injection or repair. Stall detection counts from here, because a fault may have blocked
     /// the upgrade until then.
     pub(super) const fn last_injection_or_repair_at(&self) -> Time {
-        self.acted
+        self.last_activity_at
     }
 
     /// Marks a fault as finished, and schedules its next arrival if it is rate-based.
     fn finish_fault(&mut self, index: usize, world: &mut World) {
-        self.set_state(index, FaultState::Over);
+        self.set_state(index, FaultState::Finished);
         if let Trigger::Every(mean) = self.specs[index].trigger {
             self.schedule_next_recurrence(index, mean, world);
         }
     }
 
-    /// Arms the faults whose trigger is this trace event: the start of an upgrade phase, or a share of the upgrade.
-    pub(super) fn on_trace_event(&mut self, heard: &Heard, world: &mut World) {
-        if self.progress.update(&heard.fact, world) {
-            for &(index, share) in Arc::clone(&self.shares).iter() {
-                if self.states[index] == FaultState::Waits
+    /// Schedules the faults that this trace event triggers: the start of an upgrade phase, or reaching a percentage of
+    /// the upgrade.
+    pub(super) fn on_trace_event(&mut self, event: &Heard, world: &mut World) {
+        if self.progress.update(&event.fact, world) {
+            for &(index, share) in Arc::clone(&self.progress_triggers).iter() {
+                if self.states[index] == FaultState::AwaitingTrigger
                     && self.progress.has_processed_fraction(share)
                     && let Trigger::Phase { offset, .. } = self.specs[index].trigger
                 {
-                    self.schedule(index, heard.at + offset, world);
+                    self.schedule(index, event.at + offset, world);
                 }
             }
         }
-        let Fact::StepBegan { unit, phase, .. } = heard.fact else { return };
+        let Fact::StepBegan { unit, phase, .. } = event.fact else { return };
         for index in 0..self.specs.len() {
-            if self.states[index] == FaultState::Waits
+            if self.states[index] == FaultState::AwaitingTrigger
                 && let Trigger::Phase { unit: wanted, phase: at, offset } = self.specs[index].trigger
                 && phase == at
                 && is_unit_named_by_trigger(wanted, unit, world)
                 && self.trigger_progress_fraction(index).is_none()
             {
-                self.schedule(index, heard.at + offset, world);
+                self.schedule(index, event.at + offset, world);
             }
         }
     }
 
     /// Injects a fault, and returns its effect so that the caller can also apply it to the upgrade tool.
     pub(super) fn inject(&mut self, fault: FaultId, world: &mut World) -> Option<Disturbance> {
-        if let Some(change) = self.scripted.get((u32::MAX - fault.0) as usize) {
+        if let Some(change) = self.scripted_changes.get((u32::MAX - fault.0) as usize) {
             match *change {
-                ScriptedChange::Disturb(disturbance) => world.disturb(disturbance),
-                ScriptedChange::GatherClients(master) => world.pin_clients_to_api_server(master),
+                ScriptedChange::ApplyDisturbance(disturbance) => world.disturb(disturbance),
+                ScriptedChange::MoveClientsToApiServer(master) => world.pin_clients_to_api_server(master),
             }
             return None;
         }
         let state = *self.states.get(fault.index())?;
-        let is_requested = state == FaultState::Waits && self.specs[fault.index()].trigger == RUNBOOK_TRIGGER;
-        if state != FaultState::Armed(world.now()) && !is_requested {
+        let is_requested = state == FaultState::AwaitingTrigger
+            && self.specs[fault.index()].trigger == RUNBOOK_FAULT_PLACEHOLDER_TRIGGER;
+        if state != FaultState::Scheduled(world.now()) && !is_requested {
             return None;
         }
-        self.acted = world.now();
+        self.last_activity_at = world.now();
         let spec = &self.specs[fault.index()];
         let victim = resolve_target(spec.target, spec.kind.aim, world);
         let Some((disturbance, repair)) = victim.and_then(|victim| spec.strike(victim)) else {
             self.finish_fault(fault.index(), world);
             return None;
         };
-        self.fired[fault.index()].get_or_insert((world.now(), 0)).1 += 1;
+        self.first_injection_and_count[fault.index()].get_or_insert((world.now(), 0)).1 += 1;
         world.effects().facts.push(Fact::FaultStruck { fault });
         world.disturb(disturbance);
         let lasts = spec.kind.lasting.is_some();
-        self.set_state(fault.index(), FaultState::Struck(repair.map(|(_, mends)| mends)));
+        self.set_state(fault.index(), FaultState::Injected(repair.map(|(_, mends)| mends)));
         match repair {
             Some((lasting, _)) => {
                 let at = world.now() + lasting;
@@ -339,9 +348,9 @@ impl FaultInjector {
 
     /// Repairs a fault, and returns the repair so that it can also be applied to the upgrade tool.
     pub(super) fn repair(&mut self, fault: FaultId, world: &mut World) -> Option<Disturbance> {
-        let before = self.set_state(fault.index(), FaultState::Over);
-        let FaultState::Struck(Some(mends)) = before else { return None };
-        self.acted = world.now();
+        let before = self.set_state(fault.index(), FaultState::Finished);
+        let FaultState::Injected(Some(mends)) = before else { return None };
+        self.last_activity_at = world.now();
         world.effects().facts.push(Fact::FaultRepaired { fault });
         world.disturb(mends);
         self.finish_fault(fault.index(), world);
@@ -357,9 +366,11 @@ fn fault_label(spec: &FaultSpec, world: &World) -> String {
     }
 }
 
-fn arrival_streams(specs: &[FaultSpec], world: &World) -> Vec<FaultTimeRandomStream> {
-    let clock =
-        |(index, spec)| FaultTimeRandomStream { name: random_stream_name(&specs[..index], spec, world), drawn: 0 };
+fn fault_arrival_random_streams(specs: &[FaultSpec], world: &World) -> Vec<FaultTimeRandomStream> {
+    let clock = |(index, spec)| FaultTimeRandomStream {
+        name: random_stream_name(&specs[..index], spec, world),
+        sample_count: 0,
+    };
     specs.iter().enumerate().map(clock).collect()
 }
 

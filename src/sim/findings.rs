@@ -1,12 +1,12 @@
-//! A problem that refutes an upgrade, reported for the object whose owner can fix it.
+//! Findings: problems that make an upgrade unsafe, each reported for the Kubernetes object whose owner can fix it.
 
 use serde::Serialize;
 
 use super::runbook::RunbookLine;
 pub use crate::scenario::{ObjectName, Severity};
 
-/// The end of a fix that recommends accepting the finding.
-pub(crate) const ACCEPT: &str = "plan for the outage and accept the finding";
+/// The closing words of a finding's suggested fix when the advice is to accept the outage.
+pub(crate) const ACCEPT_OUTAGE_ADVICE: &str = "plan for the outage and accept the finding";
 
 /// A problem of one workload, or of the cluster as a whole, with its cause and its fix.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -56,7 +56,7 @@ pub struct Finding {
     pub after_unblocking: bool,
     /// Whether the finding was accepted, so that it is listed but does not refute the upgrade.
     pub accepted: bool,
-    /// Whether the finding is accepted because clients are known to tolerate the problem, and not by the user.
+    /// Whether the finding was accepted automatically, because clients are known to tolerate the problem.
     #[serde(skip)]
     pub(crate) is_tolerated: bool,
 }
@@ -72,14 +72,14 @@ impl Finding {
 
     /// Whether `fix` ends by recommending to accept the finding.
     pub fn suggests_accepting(&self) -> bool {
-        self.fix.ends_with(ACCEPT)
+        self.fix.ends_with(ACCEPT_OUTAGE_ADVICE)
     }
 
     /// The explanation, the details and the affected workloads in one paragraph.
     pub fn description(&self) -> String {
-        /// The most affected workloads that are named.
-        const NAMED_MAX: usize = 5;
-        let affects = crate::base::words::abbreviated_list(&self.affects, NAMED_MAX, "more workload");
+        /// Maximum number of affected workloads that a finding's description lists by name.
+        const MAX_LISTED_WORKLOADS: usize = 5;
+        let affects = crate::base::words::abbreviated_list(&self.affects, MAX_LISTED_WORKLOADS, "more workload");
         let affects = (!self.affects.is_empty()).then(|| format!("Also affects {affects}."));
         let line = self.runbook.as_ref().filter(|line| !self.problem.contains(&line.to_string()));
         let line = line.map(|line| format!("It follows {line}."));

@@ -1,18 +1,18 @@
 //! A single simulation run: the event loop, its limits, its outcome and its digest.
 
 mod actors;
-mod branch;
 pub mod caveats;
 mod early_stop;
 mod end_state;
 mod evaluate;
 pub(crate) mod evidence;
-mod existing;
 mod faults;
 pub mod findings;
+mod fork;
 pub(crate) mod impact;
 mod node_positions;
 pub mod outcome;
+mod pre_upgrade_problems;
 mod progress;
 mod record;
 pub mod runbook;
@@ -23,13 +23,13 @@ pub mod sweep;
 #[cfg(test)]
 mod tests;
 
-pub use branch::{Begun, Held};
 pub use early_stop::Calm;
-pub(crate) use existing::pre_upgrade_problems;
 pub(crate) use faults::{FixedFaultTimes, ScriptedChange};
+pub use fork::{Begun, Held};
 pub use outcome::Outcome;
+pub(crate) use pre_upgrade_problems::pre_upgrade_problems;
 pub use simulation::{Finished, InternalError, Simulation, Watch, run, settles_within};
-pub(crate) use simulation::{OutcomeDetailLevel, run_for_needed_results};
+pub(crate) use simulation::{OutcomeDetailLevel, run_with_detail_level};
 pub(crate) use state::RecoveryCheckGranularity;
 pub use sweep::{Sweep, sweep};
 

@@ -1,11 +1,11 @@
-//! Resolves a position in a node group, such as `master-2` or `workers-3`, to the node that a fault there hits.
+//! Resolves a position in a node group, such as `master-2` or `workers-3`, to the node that a fault should target.
 //!
-//! A surge upgrade adds nodes beyond the group's size and removes the original ones for good. An added node then takes
-//! over a vacated position, so that faults keep reaching the nodes that are in service.
+//! A surge upgrade adds nodes beyond the group's size and permanently removes the original ones. An added node then
+//! takes over a vacated position, so that faults keep reaching the nodes that are in service.
 
 use std::cmp::Reverse;
 
-use crate::base::ColdSort;
+use crate::base::DynSort;
 use crate::world::cluster::World;
 use crate::world::ids::{MasterId, NodeId, PoolId};
 
@@ -23,7 +23,7 @@ pub(super) fn nodes_by_slot(world: &World, group: Option<PoolId>) -> Vec<Option<
         }
     }
     // There may be more added nodes than vacated positions, so those with the most pods come first.
-    added.cold_sort_by_key(|node| Reverse(world.store().pods_on(*node).len()));
+    added.dyn_sort_by_key(|node| Reverse(world.store().pods_on(*node).len()));
     let is_vacated = |node: &&mut NodeId| !instances[**node].running && !world.is_powered(**node);
     for (occupant, node) in positions.iter_mut().flatten().filter(is_vacated).zip(added) {
         *occupant = node;

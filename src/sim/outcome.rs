@@ -43,7 +43,7 @@ pub struct Outcome {
     /// The workloads that start with no replicas.
     #[serde(skip)]
     pub(crate) scaled_to_zero: Vec<String>,
-    /// The figures that a proof compares with control runs.
+    /// Client-impact metrics, which `rollproof prove` compares with runs that have the same faults but no upgrade.
     #[serde(skip)]
     pub(crate) impact: super::impact::RunClientImpact,
     /// Whether the upgrade stayed within the scenario's limits on lost requests, API downtime and etcd quorum loss.
@@ -63,7 +63,7 @@ pub struct Outcome {
     /// Suggested next steps after a refuted upgrade, one per line. Each finding has its own fix.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub next: Vec<String>,
-    /// The words of the command that `next` recommends, so that a report can break it at its own width.
+    /// The suggested next command as separate words, so that a report can wrap it to its own width.
     #[serde(skip)]
     pub next_command: Vec<String>,
     /// Result, duration and phases of the upgrade.
@@ -324,7 +324,7 @@ impl Requests {
         Some(format!("{count} {lost} lost ({}); cause: {}", loss.description(), loss.name()))
     }
 
-    /// The loss cause that a `no-loss` violation of the same run reports.
+    /// Returns the cause of request loss that `reason`, a `no-loss` invariant violation of this run, reports.
     pub(crate) fn loss_cause_of_violation(&self, reason: &Reason) -> Option<Loss> {
         Loss::ALL.into_iter().find(|loss| self.lost_requests_message(*loss).as_ref() == Some(&reason.message))
     }

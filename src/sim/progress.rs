@@ -12,41 +12,41 @@ use crate::world::messages::fact::{Fact, StepPhase, Unit};
 #[derive(Clone, Debug, Default)]
 pub(super) struct UpgradeProgress {
     /// For each initial node, whether it is a worker that the upgrade has yet to process.
-    is_pending: Vec<bool>,
-    total: u64,
-    done: u64,
+    is_node_pending: Vec<bool>,
+    total_workers: u64,
+    processed_workers: u64,
 }
 
 impl UpgradeProgress {
-    /// The progress at time zero.
+    /// Creates the progress tracker at the start of a run, with no worker processed yet.
     pub(super) fn new(world: &World) -> UpgradeProgress {
         let pools = world.cloud().instances().iter().map(|instance| instance.pool);
         let is_pending: Vec<bool> =
             pools.map(|pool| pool.is_some_and(|pool| world.spec().pools[pool].upgrade)).collect();
         let total = is_pending.iter().filter(|is_pending| **is_pending).count() as u64;
-        UpgradeProgress { is_pending, total, done: 0 }
+        UpgradeProgress { is_node_pending: is_pending, total_workers: total, processed_workers: 0 }
     }
 
     /// Updates the progress with a trace event, and returns whether it advanced.
     #[inline]
-    pub(super) fn update(&mut self, fact: &Fact, world: &World) -> bool {
+    pub(super) fn update(&mut self, trace_event: &Fact, world: &World) -> bool {
         let (Fact::StepEnded { unit: Unit::Node(node), phase: StepPhase::Draining, .. }
         | Fact::StepBegan { unit: Unit::Node(node), phase: StepPhase::Transition, .. }
-        | Fact::MachineStopping { node }) = *fact
+        | Fact::MachineStopping { node }) = *trace_event
         else {
             return false;
         };
-        let Some(is_pending) = self.is_pending.get_mut(node.index()) else { return false };
+        let Some(is_pending) = self.is_node_pending.get_mut(node.index()) else { return false };
         // kOps reports the launch of a surge node as a transition of a detached node, which is drained much later.
         let instance = &world.cloud().instances()[node];
-        let is_surging = matches!(fact, Fact::StepBegan { .. }) && instance.detached && instance.running;
+        let is_surging = matches!(trace_event, Fact::StepBegan { .. }) && instance.detached && instance.running;
         let advances = !is_surging && std::mem::take(is_pending);
-        self.done += u64::from(advances);
+        self.processed_workers += u64::from(advances);
         advances
     }
 
     /// Whether at least this share of the workers is processed.
     pub(super) fn has_processed_fraction(&self, worker_fraction: Ratio) -> bool {
-        self.done * u64::from(Ratio::ONE.ppm()) >= self.total * u64::from(worker_fraction.ppm())
+        self.processed_workers * u64::from(Ratio::ONE.ppm()) >= self.total_workers * u64::from(worker_fraction.ppm())
     }
 }

@@ -16,61 +16,61 @@ pub(super) struct TraceRecorder {
     records: Vec<Heard>,
     /// For each simulation event, the event that scheduled it, or itself if none did. Events scheduled by the same
     /// event have consecutive numbers.
-    parents: Vec<u32>,
+    event_parents: Vec<u32>,
     /// For each record of a kube-proxy sync that used stale EndpointSlices: its index and the number of missed changes.
-    behind: BTreeMap<u32, u32>,
+    missed_changes_by_record: BTreeMap<u32, u32>,
     /// Periodic samples of each etcd member's Raft term and last log index.
-    logs: Vec<(Time, Vec<(u64, u64)>)>,
+    etcd_log_samples: Vec<(Time, Vec<(u64, u64)>)>,
     /// When to take the next sample of the etcd logs.
-    look_from: Time,
+    next_etcd_sample_at: Time,
 }
 
 /// Interval between samples of the etcd logs. They grow with every write, but charts need no finer resolution.
 const ETCD_SAMPLE_INTERVAL: Span = Span::secs(1);
 
-/// In a run with more nodes than this and more than [`DETAILED_PODS_MAX`] pods, routine kube-proxy syncs are not
+/// In a run with more nodes than this and more than [`DETAILED_TRACE_MAX_PODS`] pods, routine kube-proxy syncs are not
 /// recorded. Their number is nodes times endpoint changes, which takes gigabytes at 1,000 nodes.
-const DETAILED_NODES_MAX: usize = 256;
+const DETAILED_TRACE_MAX_NODES: usize = 256;
 /// The HTML replay shows each kube-proxy's rules only in runs that have at most this many pods.
-const DETAILED_PODS_MAX: usize = 3_000;
+const DETAILED_TRACE_MAX_PODS: usize = 3_000;
 
 /// Whether to leave the trace events of one simulation event out of the trace: in a large cluster, a kube-proxy sync
 /// that does not itself start or end a risk to requests.
-pub(super) fn is_routine_proxy_sync(facts: &[Fact], world: &World) -> bool {
-    world.cloud().instances().len() > DETAILED_NODES_MAX
-        && world.store().pods().len() > DETAILED_PODS_MAX
-        && facts.iter().all(|fact| matches!(fact, Fact::RulesProgrammed { .. }))
+pub(super) fn is_routine_kube_proxy_sync(trace_events: &[Fact], world: &World) -> bool {
+    world.cloud().instances().len() > DETAILED_TRACE_MAX_NODES
+        && world.store().pods().len() > DETAILED_TRACE_MAX_PODS
+        && trace_events.iter().all(|fact| matches!(fact, Fact::RulesProgrammed { .. }))
 }
 
 impl TraceRecorder {
     pub(super) fn record_event_parent(&mut self, parent_event: u64, first_child: u64, children_end: u64) {
-        let nobody = self.parents.len() as u32..first_child as u32;
-        self.parents.extend(nobody);
-        self.parents.resize(children_end as usize, parent_event as u32);
+        let nobody = self.event_parents.len() as u32..first_child as u32;
+        self.event_parents.extend(nobody);
+        self.event_parents.resize(children_end as usize, parent_event as u32);
     }
 
     pub(super) fn record_trace_event(&mut self, trace_event: Heard, world: &World) {
         if let Fact::RulesProgrammed { node, app } = trace_event.fact {
             let behind = world.slices_missed(node, app);
             if behind > 0 {
-                self.behind.insert(self.records.len() as u32, behind);
+                self.missed_changes_by_record.insert(self.records.len() as u32, behind);
             }
         }
         if let Fact::MemberLeads { .. } = trace_event.fact {
-            self.look_from = trace_event.at;
+            self.next_etcd_sample_at = trace_event.at;
         }
         self.records.push(trace_event);
     }
 
     /// Samples the etcd members' logs if a sample is due.
     pub(super) fn sample_etcd_logs(&mut self, now: Time, etcd: &Etcd) {
-        if now < self.look_from {
+        if now < self.next_etcd_sample_at {
             return;
         }
-        self.look_from = now + ETCD_SAMPLE_INTERVAL;
+        self.next_etcd_sample_at = now + ETCD_SAMPLE_INTERVAL;
         let logs: Vec<(u64, u64)> = etcd.logs(now).collect();
-        if self.logs.last().is_none_or(|(_, before)| *before != logs) {
-            self.logs.push((now, logs));
+        if self.etcd_log_samples.last().is_none_or(|(_, before)| *before != logs) {
+            self.etcd_log_samples.push((now, logs));
         }
     }
 
@@ -83,22 +83,22 @@ impl TraceRecorder {
         let instances = world.cloud().instances();
         Trace {
             records: self.records,
-            parents: self.parents,
+            parents: self.event_parents,
             by_event,
             names: Names { faults, ..display_names(world) },
             end: world.now(),
             versions: instances.iter().map(|instance| instance.version).collect(),
             hosts: world.store().pods().ids().map(|pod| world.store().pods().now(pod).node).collect(),
             masters: world.spec().control_plane.replicas,
-            behind: self.behind,
-            logs: self.logs,
+            behind: self.missed_changes_by_record,
+            logs: self.etcd_log_samples,
             rates: total_request_rate_timeline(world),
         }
     }
 }
 
 /// The most request rate changes that a trace keeps. Periodic traffic over many days has more than a chart can show.
-const MAX_RATE_CHANGES: usize = 10_000;
+const MAX_TRACED_REQUEST_RATE_CHANGES: usize = 10_000;
 
 /// The total request rate of all clients, at each time that it changes.
 fn total_request_rate_timeline(world: &World) -> Vec<(Time, Rate)> {
@@ -106,7 +106,7 @@ fn total_request_rate_timeline(world: &World) -> Vec<(Time, Rate)> {
     let all = |at: Time| groups.iter().fold(0_u64, |sum, group| sum.saturating_add(group.rate_at(at).micros()));
     let next = |at: Time| groups.iter().filter_map(|group| group.next_change(at)).min();
     let moments = std::iter::successors(Some(Time::ZERO), |at| next(*at).filter(|at| *at < world.now()));
-    moments.take(MAX_RATE_CHANGES).map(|at| (at, Rate::from_micros(all(at)))).collect()
+    moments.take(MAX_TRACED_REQUEST_RATE_CHANGES).map(|at| (at, Rate::from_micros(all(at)))).collect()
 }
 
 fn display_names(world: &World) -> Names {
@@ -140,6 +140,6 @@ mod tests {
         recorder.record_event_parent(0, 1, 4);
         recorder.record_event_parent(2, 4, 4);
         recorder.record_event_parent(3, 4, 5);
-        assert_eq!(recorder.parents, [0, 0, 0, 0, 3]);
+        assert_eq!(recorder.event_parents, [0, 0, 0, 0, 3]);
     }
 }

@@ -1,8 +1,8 @@
-//! What each command of a runbook did, and which command is behind a violation.
+//! The result of each runbook command, and the attribution of invariant violations to commands.
 
 use serde::Serialize;
 
-use super::branch::Held;
+use super::fork::Held;
 use super::outcome::{Reason, Upgrade, UpgradeResult};
 use super::simulation::{InternalError, LimitReached, Simulation, Watch};
 use crate::base::Time;
@@ -40,7 +40,7 @@ pub struct CommandResult {
     /// Whether the command failed because its effect cannot be simulated. `|| true` does not skip such a command.
     #[serde(skip)]
     pub(crate) is_unsimulated: bool,
-    /// Whether the command stops or moves something, so that it can cause an outage.
+    /// Whether the command can cause an outage, for example by evicting pods or replacing nodes.
     #[serde(skip)]
     is_disruptive: bool,
 }
@@ -65,9 +65,9 @@ impl std::fmt::Display for RunbookLine {
 /// Why a runbook failed.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct RunbookFailureCause {
-    /// The index in [`Upgrade::commands`] of the command that is to blame.
-    pub(crate) command: usize,
-    /// How to correct the runbook, if the error tells.
+    /// The index in [`Upgrade::commands`] of the command that caused the failure.
+    pub(crate) command_index: usize,
+    /// Suggested change to the runbook, if one follows from the error.
     pub(crate) fix: Option<String>,
     /// The settings of the drain that failed.
     pub(crate) drain: Option<DrainSettings>,
@@ -77,7 +77,7 @@ impl RunbookFailureCause {
     pub(super) fn of_run(run: &RunbookRun) -> Option<RunbookFailureCause> {
         let stop = run.failure()?;
         let (fix, drain) = (stop.failure.fix.clone(), stop.failure.drain.as_deref().copied());
-        Some(RunbookFailureCause { command: stop.command, fix, drain })
+        Some(RunbookFailureCause { command_index: stop.command_index, fix, drain })
     }
 }
 
@@ -92,8 +92,8 @@ pub(super) fn command_results(run: &RunbookRun) -> Vec<CommandResult> {
             command: step.text.clone(),
             nodes: if named.is_empty() { step.host.as_slice() } else { named }.to_vec(),
             start_s: entry.start.secs_f64(),
-            end_s: entry.end.map(|(at, _)| at.secs_f64()),
-            exit_code: entry.end.map(|(_, code)| code),
+            end_s: entry.exit_time_and_code.map(|(at, _)| at.secs_f64()),
+            exit_code: entry.exit_time_and_code.map(|(_, code)| code),
             output: entry.output.to_string(),
             step: entry.step,
             is_unsimulated: entry.is_unsimulated,
@@ -119,11 +119,12 @@ impl Upgrade {
 
     /// The command that kept the runbook from completing the upgrade, if there is one.
     pub(crate) fn blocking_runbook_line(&self) -> Option<RunbookLine> {
-        let command = self.runbook_stop.as_ref().map_or(self.commands.last(), |stop| self.commands.get(stop.command));
+        let command =
+            self.runbook_stop.as_ref().map_or(self.commands.last(), |stop| self.commands.get(stop.command_index));
         command.filter(|_| self.result != UpgradeResult::Completed).map(CommandResult::runbook_line)
     }
 
-    /// The first drain that succeeded and that no `kubectl uncordon` of its node followed, and that node.
+    /// Returns the first successful `kubectl drain` whose node was not uncordoned afterwards, with that node's name.
     pub(crate) fn drain_without_uncordon(&self) -> Option<(RunbookLine, &str)> {
         self.commands.iter().enumerate().find_map(|(index, drain)| {
             let is_uncordoned = |node: &String| {
@@ -134,7 +135,7 @@ impl Upgrade {
         })
     }
 
-    /// The command behind a violation.
+    /// Returns the runbook line to which the invariant violation `reason` is attributed.
     pub(crate) fn runbook_line_of_violation(&self, reason: &Reason) -> Option<RunbookLine> {
         if reason.law == laws::COMPLETION { self.blocking_runbook_line() } else { self.runbook_line_at(reason.at_s) }
     }
@@ -180,7 +181,7 @@ pub(crate) fn simulate_runbook_commands(
         run.report_progress(watch)?;
     }
     let members = run.world.etcd().member_list().voters.count_ones();
-    let up = u32::try_from(run.figures.quorum.margin + i64::from(members / 2 + 1)).unwrap_or(0);
+    let up = u32::try_from(run.statistics.quorum.margin + i64::from(members / 2 + 1)).unwrap_or(0);
     let etcd = (!scenario.spec.control_plane.managed).then_some(EtcdStatus { members, up });
     run.end_run_at(run.now())?;
     let outcome = run.finish(scenario, &Ending::Completed, LimitReached::None)?.outcome;

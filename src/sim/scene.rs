@@ -1,5 +1,5 @@
-//! Describes the state of each fault target without naming it. Targets in the same state are equivalent, so a proof
-//! needs to inject a fault into only one of them.
+//! Describes the state of each fault target without naming it. Targets in the same state are equivalent, so `rollproof
+//! prove` needs to inject a fault into only one of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,9 +12,9 @@ use crate::world::messages::fact::{StepPhase, Unit};
 use crate::world::spec::{Place, Spec};
 use crate::world::store::{Component, NodeReady};
 
-/// Counts of peers are capped at this value when targets are compared: a workload with two other Ready pods keeps
-/// serving.
-pub(super) const PEER_COUNT_CAP: u32 = 2;
+/// Cap on the number of Ready peers (pods or nodes) when fault targets are compared for equivalence: a workload with
+/// two other Ready pods keeps serving.
+pub(super) const MAX_COUNTED_READY_PEERS: u32 = 2;
 
 /// The upgrade status of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -69,20 +69,20 @@ pub enum Situation {
         /// Number of other etcd members that are serving.
         others: u32,
     },
-    /// A target that is unique or absent, and so has no state to compare.
+    /// A fault target that is unique or absent, and so has no state to compare with other targets.
     Alone,
 }
 
 /// A snapshot of a run from which the state of each fault target can be read.
 pub struct Scene<'r> {
     run: &'r Simulation,
-    likeness: &'r IdVec<AppId, u32>,
+    equivalence_class_ids: &'r IdVec<AppId, u32>,
     progress: NodeUpgradeStatus,
     /// The node at each position of each node pool.
-    machines: IdVec<PoolId, Vec<Option<NodeId>>>,
-    ready: IdVec<AppId, u32>,
+    nodes_by_pool_slot: IdVec<PoolId, Vec<Option<NodeId>>>,
+    ready_pods: IdVec<AppId, u32>,
     /// Number of Ready nodes by node group and zone.
-    ready_in: BTreeMap<(Option<PoolId>, ZoneId), u32>,
+    ready_nodes_by_pool_zone: BTreeMap<(Option<PoolId>, ZoneId), u32>,
 }
 
 /// The upgrade status of each node position in each node group, control plane first.
@@ -102,7 +102,7 @@ impl Simulation {
     pub(super) fn node_upgrade_status(&self) -> NodeUpgradeStatus {
         let mut groups = vec![Vec::new(); self.world.spec().pools.len() + 1];
         let touches = |phase| !matches!(phase, StepPhase::Premarked | StepPhase::SurgeWait);
-        for step in self.figures.steps.iter().filter(|step| touches(step.phase)) {
+        for step in self.statistics.steps.iter().filter(|step| touches(step.phase)) {
             let Unit::Node(node) = step.unit else { continue };
             let machine = &self.world.cloud().instances()[node];
             let (group, slot) = (&mut groups[NodeUpgradeStatus::group_index(machine.pool)], machine.slot as usize);
@@ -129,7 +129,14 @@ impl Simulation {
                 *ready_in.entry((machine.pool, machine.zone)).or_default() += 1;
             }
         }
-        Scene { run: self, likeness, progress, machines: machines.collect(), ready, ready_in }
+        Scene {
+            run: self,
+            equivalence_class_ids: likeness,
+            progress,
+            nodes_by_pool_slot: machines.collect(),
+            ready_pods: ready,
+            ready_nodes_by_pool_zone: ready_in,
+        }
     }
 }
 
@@ -142,7 +149,7 @@ impl Scene<'_> {
             .iter()
             .filter(|came| **came != Progress::Ahead)
             .count() as u32;
-        all.saturating_sub(touched).min(PEER_COUNT_CAP)
+        all.saturating_sub(touched).min(MAX_COUNTED_READY_PEERS)
     }
 
     /// The current state of a fault target.
@@ -153,7 +160,9 @@ impl Scene<'_> {
                 let pod = self.run.world.store().pods_of(app).get(ordinal as usize);
                 pod.map_or(Situation::Alone, |pod| self.classify_pod_state(*pod))
             }
-            Target::App(app) => Situation::App(self.likeness[app], self.ready[app].min(PEER_COUNT_CAP)),
+            Target::App(app) => {
+                Situation::App(self.equivalence_class_ids[app], self.ready_pods[app].min(MAX_COUNTED_READY_PEERS))
+            }
             Target::Master(master) => {
                 self.classify_control_plane_node(current_replica_in_slot_of(&self.run.world, master))
             }
@@ -176,8 +185,8 @@ impl Scene<'_> {
         pods.iter().map(|pod| self.run.world.store().pods().app(*pod)).collect()
     }
 
-    /// A class of its own for a member of a replicated application, whose loss depends on its role and on its peers'
-    /// data. `None` for other pods.
+    /// Returns an equivalence class ID, by workload and leader role, for a member of a replicated application, whose
+    /// loss depends on its role and on its peers' data. `None` for other pods.
     fn replica_role_class_id(&self, pod: PodId) -> Option<u32> {
         let store = self.run.world.store();
         let is_leader = store.application_status(store.pods().app(pod))?.leader == Some(pod);
@@ -187,31 +196,32 @@ impl Scene<'_> {
     fn classify_pod_state(&self, pod: PodId) -> Situation {
         let object = self.run.world.store().pods().now(pod);
         let host = object.node.map(|node| &self.run.world.cloud().instances()[node]);
-        let elsewhere = self.ready[object.app] - u32::from(object.is_healthy());
+        let elsewhere = self.ready_pods[object.app] - u32::from(object.is_healthy());
         Situation::Pod {
-            app: self.replica_role_class_id(pod).unwrap_or(self.likeness[object.app]),
+            app: self.replica_role_class_id(pod).unwrap_or(self.equivalence_class_ids[object.app]),
             ready: object.is_healthy(),
-            elsewhere: elsewhere.min(PEER_COUNT_CAP),
+            elsewhere: elsewhere.min(MAX_COUNTED_READY_PEERS),
             progress: host.map_or(Progress::Ahead, |host| self.progress.status_of(host.pool, host.slot)),
             neighbours: match (self.run.world.spec().apps[object.app].volume.is_some(), object.node) {
                 (true, Some(node)) => self.ready_peer_count_in_zone(node),
-                _ => PEER_COUNT_CAP,
+                _ => MAX_COUNTED_READY_PEERS,
             },
         }
     }
 
     fn classify_worker_state(&self, pool: PoolId, slot: u32) -> Situation {
-        let Some(Some(node)) = self.machines[pool].get(slot as usize) else { return Situation::Alone };
+        let Some(Some(node)) = self.nodes_by_pool_slot[pool].get(slot as usize) else { return Situation::Alone };
         let store = self.run.world.store();
         let mut here: BTreeMap<AppId, u32> = BTreeMap::new();
         for pod in store.pods_on(*node) {
             let object = store.pods().now(*pod);
             *here.entry(object.app).or_default() += u32::from(object.is_healthy());
         }
-        let elsewhere =
-            |(app, here): (&AppId, &u32)| ((self.ready[*app] - here).min(PEER_COUNT_CAP), self.likeness[*app]);
+        let elsewhere = |(app, here): (&AppId, &u32)| {
+            ((self.ready_pods[*app] - here).min(MAX_COUNTED_READY_PEERS), self.equivalence_class_ids[*app])
+        };
         let all: Vec<(u32, u32)> = here.iter().filter(|(_, here)| **here > 0).map(elsewhere).collect();
-        let fewest = all.iter().map(|(elsewhere, _)| *elsewhere).min().unwrap_or(PEER_COUNT_CAP);
+        let fewest = all.iter().map(|(elsewhere, _)| *elsewhere).min().unwrap_or(MAX_COUNTED_READY_PEERS);
         let mut apps: Vec<u32> = all.into_iter().filter(|(count, _)| *count == fewest).map(|(_, app)| app).collect();
         apps.extend(store.pods_on(*node).iter().filter_map(|pod| self.replica_role_class_id(*pod)));
         apps.sort_unstable();
@@ -220,11 +230,14 @@ impl Scene<'_> {
         Situation::Machine { group: pool, neighbours, progress, elsewhere: fewest, apps }
     }
 
-    /// The number of other Ready nodes in the same pool and zone, capped at `PEER_COUNT_CAP`.
+    /// The number of other Ready nodes in the same pool and zone, capped at `MAX_COUNTED_READY_PEERS`.
     fn ready_peer_count_in_zone(&self, node: NodeId) -> u32 {
         let instances = self.run.world.cloud().instances();
         let place = |node: NodeId| (instances[node].pool, instances[node].zone);
-        self.ready_in.get(&place(node)).map_or(0, |ready| ready.saturating_sub(1)).min(PEER_COUNT_CAP)
+        self.ready_nodes_by_pool_zone
+            .get(&place(node))
+            .map_or(0, |ready| ready.saturating_sub(1))
+            .min(MAX_COUNTED_READY_PEERS)
     }
 
     fn classify_control_plane_node(&self, master: MasterId) -> Situation {
@@ -256,7 +269,7 @@ pub fn likeness(spec: &Spec) -> IdVec<AppId, u32> {
     let number = |app: AppId| {
         let mut own = spec.apps[app].clone();
         own.name.clear();
-        own.replicas = own.replicas.min(PEER_COUNT_CAP + 1);
+        own.replicas = own.replicas.min(MAX_COUNTED_READY_PEERS + 1);
         (own.cpu, own.memory) = (0, 0);
         let next = known.len() as u32;
         *known.entry(format!("{own:?} {:?} {:?}", budgets[app], clients[app])).or_insert(next)

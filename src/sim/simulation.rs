@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::actors::{ActorRunners, append_root_causes};
 use super::evaluate;
-use super::existing;
 use super::faults::FaultInjector;
 use super::outcome::Outcome;
+use super::pre_upgrade_problems;
 use super::record::{self, TraceRecorder};
 use crate::base::{IdVec, Name, Ratio, Span, Time};
 use crate::engine::Dist;
@@ -35,14 +35,15 @@ const MAX_EVENTS_PER_INSTANT: u64 = 1_000_000;
 /// Number of events between progress reports, typically a few milliseconds of wall-clock time.
 const EVENTS_PER_PROGRESS_REPORT: u64 = 16_384;
 
-/// Twice the longest wait of any recurring process, which is the kubelet's restart back-off (`MaxContainerBackOff`).
+/// Minimum time without progress after which an upgrade counts as stalled: twice the longest wait of any recurring
+/// process, which is the kubelet's restart back-off (`MaxContainerBackOff`).
 const MIN_STALL_TIMEOUT: Span = Span::mins(10);
 /// Upper bound on one cycle of a background controller. The cluster-autoscaler gives up on a node after 15 min and
 /// backs off from its group for up to 30 min. Node auto-repair drains for an hour.
-const MAX_BACKGROUND_CYCLE: Span = Span::mins(60);
+const MAX_BACKGROUND_CONTROLLER_CYCLE: Span = Span::mins(60);
 
 /// The event number given to trace events that occur before the first or after the last simulation event.
-const NO_EVENT: u64 = u32::MAX as u64;
+const NO_EVENT_ID: u64 = u32::MAX as u64;
 
 /// Options for tracing, monitoring and cancelling a run.
 #[derive(Clone, Copy, Default)]
@@ -98,38 +99,38 @@ pub(super) enum LimitReached {
     /// The run ended without reaching a limit.
     None,
     /// The simulated time limit.
-    Horizon,
+    SimulatedTime,
     /// The limit on the number of events.
-    Events,
+    EventCount,
 }
 
-/// A run in progress. It can be cloned, so that a proof can fork it.
+/// A simulation run in progress. Cloning it forks the run, so that alternative faults can be explored.
 #[derive(Clone, Debug)]
 pub struct Simulation {
     pub(super) world: World,
     /// What was wrong with the cluster at time zero.
     pub(super) existing_problems: Arc<[String]>,
-    pub(super) drivers: ActorRunners,
+    pub(super) actors: ActorRunners,
     pub(super) faults: FaultInjector,
-    pub(super) figures: Figures,
+    pub(super) statistics: Figures,
     /// The harm attributed to each workload. `None` if only totals are needed, unless the verdict depends on which
     /// workload is harmed.
-    pub(super) harms: Option<Box<ImpactTracker>>,
+    pub(super) impact_tracker: Option<Box<ImpactTracker>>,
     accepts_findings: bool,
-    pub(super) own: Watched,
+    pub(super) custom_invariants: Watched,
     invariants: Invariants,
     digest: Digest,
     recorder: Option<TraceRecorder>,
-    demands: Arc<[Demand]>,
+    pdb_requirements: Arc<[Demand]>,
     /// An upgrade that only waits for a change counts as stalled after this long without progress.
-    stall_after: Span,
-    /// Whether to compute only the parts of the outcome that a proof aggregates.
-    pub(super) brief: bool,
-    names: Arc<DigestNameHashes>,
-    pub(super) events: u64,
+    stall_timeout: Span,
+    /// Whether to compute only the totals that `rollproof prove` aggregates across runs.
+    pub(super) totals_only: bool,
+    name_hashes: Arc<DigestNameHashes>,
+    pub(super) event_count: u64,
     pub(super) seed: u64,
     /// The current instant and the number of events processed at it, to detect infinite loops.
-    at_once: (Time, u64),
+    events_at_instant: (Time, u64),
 }
 
 /// Precomputed name hashes of workloads, client groups, node pools and synthetic probes, for the digest.
@@ -141,7 +142,7 @@ struct DigestNameHashes {
     probes: IdVec<ProbeId, Name>,
 }
 
-/// Resolves object ids to stable names for the digest.
+/// Resolves object IDs to stable names for the run's digest (the hash of its trace events).
 struct DigestNameResolver<'a>(&'a World, &'a DigestNameHashes);
 
 impl Named for DigestNameResolver<'_> {
@@ -188,8 +189,8 @@ pub(crate) enum OutcomeDetailLevel {
 }
 
 /// Like [`run`], but skips the work that the caller does not need. The verdict, losses and digest are the same.
-pub(crate) fn run_for_needed_results(
-    needs: OutcomeDetailLevel,
+pub(crate) fn run_with_detail_level(
+    detail_level: OutcomeDetailLevel,
     scenario: &Scenario,
     seed: u64,
     watch: Watch<'_>,
@@ -197,7 +198,7 @@ pub(crate) fn run_for_needed_results(
     if watch.is_stop_requested() {
         return Err(InternalError::Stopped { at: Time::ZERO });
     }
-    Simulation::new(scenario, seed, watch.trace)?.with_outcome_detail(needs).complete(scenario, watch)
+    Simulation::new(scenario, seed, watch.trace)?.with_outcome_detail(detail_level).complete(scenario, watch)
 }
 
 impl Simulation {
@@ -213,7 +214,7 @@ impl Simulation {
         let mut figures = Figures::new(
             spec.control_plane.replicas,
             world.etcd().leader().map_or(0, |(_, term)| term),
-            spec.apps.ids().map(|app| existing::ready_pod_count(world.store(), app)),
+            spec.apps.ids().map(|app| pre_upgrade_problems::ready_pod_count(world.store(), app)),
         );
         figures.identities = Identities::begin(world.store(), &spec);
         let group =
@@ -225,42 +226,43 @@ impl Simulation {
             probes: spec.probes.iter().map(|probe| Name::new(&probe.name)).collect(),
         };
         let mut simulation = Simulation {
-            demands: pdb_healthy_pod_requirements(&spec),
-            existing_problems: existing::describe_pre_upgrade_problems(&world).into(),
-            stall_after: settles_within(&spec) + scenario.layout.operators.longest_drain_wait() * 2,
+            pdb_requirements: pdb_healthy_pod_requirements(&spec),
+            existing_problems: pre_upgrade_problems::describe_pre_upgrade_problems(&world).into(),
+            stall_timeout: settles_within(&spec) + scenario.layout.operators.longest_drain_wait() * 2,
             world,
-            drivers,
+            actors: drivers,
             faults,
-            figures,
-            harms: Some(Box::default()),
+            statistics: figures,
+            impact_tracker: Some(Box::default()),
             accepts_findings: scenario.accepted_findings().next().is_some()
                 || !scenario.time_at_risk_limits().is_empty(),
-            own: Watched::new(scenario.own.laws()),
+            custom_invariants: Watched::new(scenario.own.laws()),
             invariants: Invariants::new(&spec),
             digest: Digest::default(),
             recorder: trace.then(TraceRecorder::default),
-            brief: false,
-            names: Arc::new(names),
-            events: 0,
+            totals_only: false,
+            name_hashes: Arc::new(names),
+            event_count: 0,
             seed,
-            at_once: (Time::ZERO, 0),
+            events_at_instant: (Time::ZERO, 0),
         };
         // Pass the trace events that describe the initial state to the observers.
         let pushed = simulation.world.effects().queue.pushed();
-        simulation.notify_observers(NO_EVENT, pushed)?;
-        simulation.check_custom_invariants(NO_EVENT);
+        simulation.notify_observers(NO_EVENT_ID, pushed)?;
+        simulation.check_custom_invariants(NO_EVENT_ID);
         Ok(simulation)
     }
 
-    /// Omits the results that a proof does not aggregate: latencies, requests in flight at the end, per-workload
-    /// statistics and upgrade steps.
+    /// Omits the results that `rollproof prove` does not aggregate: latencies, requests in flight at the end,
+    /// per-workload statistics and upgrade steps.
     pub(crate) fn with_totals_only(mut self) -> Simulation {
-        self.brief = true;
+        self.totals_only = true;
         self.with_outcome_detail(OutcomeDetailLevel::Totals)
     }
 
-    fn with_outcome_detail(mut self, needs: OutcomeDetailLevel) -> Simulation {
-        self.harms = self.harms.filter(|_| needs == OutcomeDetailLevel::Findings || self.accepts_findings);
+    fn with_outcome_detail(mut self, detail_level: OutcomeDetailLevel) -> Simulation {
+        self.impact_tracker =
+            self.impact_tracker.filter(|_| detail_level == OutcomeDetailLevel::Findings || self.accepts_findings);
         self.world.disable_latency_recording();
         self
     }
@@ -286,20 +288,22 @@ impl Simulation {
                 if next > last.min(horizon) || next == Time::NEVER {
                     let (ending, limit) = match ending {
                         Some((_, ending)) => (ending, LimitReached::None),
-                        None => (Ending::Horizon(self.drivers.describe_blocker(&self.world)), LimitReached::Horizon),
+                        None => {
+                            (Ending::Horizon(self.actors.describe_blocker(&self.world)), LimitReached::SimulatedTime)
+                        }
                     };
                     self.end_run_at(last.min(horizon))?;
                     return Ok((ending, limit));
                 }
             }
-            if self.events >= scenario.limits.events {
+            if self.event_count >= scenario.limits.events {
                 let ending = ending.map(|(_, ending)| ending);
-                let ending = ending.unwrap_or_else(|| Ending::Horizon(self.drivers.describe_blocker(&self.world)));
+                let ending = ending.unwrap_or_else(|| Ending::Horizon(self.actors.describe_blocker(&self.world)));
                 self.end_run_at(self.world.now())?;
-                return Ok((ending, LimitReached::Events));
+                return Ok((ending, LimitReached::EventCount));
             }
             self.process_next_event()?;
-            if watch.is_stop_requested() || self.events.is_multiple_of(EVENTS_PER_PROGRESS_REPORT) {
+            if watch.is_stop_requested() || self.event_count.is_multiple_of(EVENTS_PER_PROGRESS_REPORT) {
                 self.report_progress(watch)?;
             }
         }
@@ -309,10 +313,10 @@ impl Simulation {
     /// `observation_end`. The run is extended while an unavailable workload can still recover. The result does not
     /// depend on client traffic.
     fn stop_time(&self, upgrade_end: Option<Time>, observation_end: Time) -> Time {
-        let is_down = || availability::down(&self.figures, self.world.spec()).next().is_some();
+        let is_down = || availability::down(&self.statistics, self.world.spec()).next().is_some();
         match upgrade_end {
-            Some(at) if is_down() => observation_end.max(at + self.stall_after),
-            Some(_) => observation_end.max(self.figures.last_ready),
+            Some(at) if is_down() => observation_end.max(at + self.stall_timeout),
+            Some(_) => observation_end.max(self.statistics.last_ready),
             None => observation_end,
         }
     }
@@ -332,35 +336,36 @@ impl Simulation {
     /// client traffic, do not affect the time of a stall.
     #[inline]
     pub(super) fn upgrade_end_before(&mut self, next_event_time: Time) -> Option<(Time, Ending)> {
-        let goes_on =
-            self.drivers.upgrade_result().is_none() && next_event_time <= self.figures.last_progress + self.stall_after;
+        let goes_on = self.actors.upgrade_result().is_none()
+            && next_event_time <= self.statistics.last_progress + self.stall_timeout;
         if goes_on { None } else { self.detect_upgrade_end_or_stall(next_event_time) }
     }
 
     fn detect_upgrade_end_or_stall(&self, next_event_time: Time) -> Option<(Time, Ending)> {
         let now = self.world.now();
-        if let Some(ended) = self.drivers.upgrade_result() {
+        if let Some(ended) = self.actors.upgrade_result() {
             let ending = match ended {
                 Ok(()) => Ending::Completed,
                 Err(why) => Ending::Failed(append_root_causes(why.clone(), &self.world)),
             };
             return Some((now, ending));
         }
-        let others = if self.drivers.has_background_work_pending() { MAX_BACKGROUND_CYCLE } else { Span::ZERO };
+        let others =
+            if self.actors.has_background_work_pending() { MAX_BACKGROUND_CONTROLLER_CYCLE } else { Span::ZERO };
         let given_up =
-            self.figures.last_progress.max(self.faults.last_injection_or_repair_at()) + self.stall_after + others;
-        let waits = !self.drivers.has_pending_wakeup()
+            self.statistics.last_progress.max(self.faults.last_injection_or_repair_at()) + self.stall_timeout + others;
+        let waits = !self.actors.has_pending_wakeup()
             && !self.faults.has_scheduled_fault_events()
-            && self.drivers.has_upgrade_tool();
+            && self.actors.has_upgrade_tool();
         (waits && next_event_time > given_up)
-            .then(|| (now.max(given_up), Ending::Stalled(self.drivers.describe_blocker(&self.world))))
+            .then(|| (now.max(given_up), Ending::Stalled(self.actors.describe_blocker(&self.world))))
     }
 
     #[inline(always)]
     pub(super) fn process_next_event(&mut self) -> Result<(), InternalError> {
         let Some(popped) = self.world.effects().queue.pop() else { return Ok(()) };
         let (seq, pushed) = (popped.seq, self.world.effects().queue.pushed());
-        self.events += 1;
+        self.event_count += 1;
         self.check_events_per_instant(popped.at)?;
         if let Some(outside) = self.world.step(popped) {
             self.handle_actor_or_fault_event(outside);
@@ -368,7 +373,7 @@ impl Simulation {
         if self.world.has_unreported_changes() {
             let changes = self.world.take_changes();
             if changes.is_something() {
-                self.drivers.on_cluster_change(&changes, &mut self.world);
+                self.actors.on_cluster_change(&changes, &mut self.world);
             }
         }
         if self.recorder.is_none() && self.world.effects().facts.is_empty() {
@@ -378,33 +383,34 @@ impl Simulation {
     }
 
     #[inline(never)]
-    fn handle_actor_or_fault_event(&mut self, outside: Outside) {
-        match outside {
-            Outside::Alarm { actor, alarm } => self.drivers.on_timer(actor, alarm, &mut self.world),
+    fn handle_actor_or_fault_event(&mut self, event: Outside) {
+        match event {
+            Outside::Alarm { actor, alarm } => self.actors.on_timer(actor, alarm, &mut self.world),
             Outside::Answer { actor, order, result } => {
-                self.drivers.on_response(actor, order, result, &mut self.world);
+                self.actors.on_response(actor, order, result, &mut self.world);
             }
             Outside::Strike(fault) => {
                 let happens = self.faults.inject(fault, &mut self.world);
-                self.drivers.crash_or_restart_upgrade_tool(happens, &self.figures, &mut self.world);
+                self.actors.crash_or_restart_upgrade_tool(happens, &self.statistics, &mut self.world);
             }
             Outside::Repair(fault) => {
                 let mends = self.faults.repair(fault, &mut self.world);
-                self.drivers.crash_or_restart_upgrade_tool(mends, &self.figures, &mut self.world);
+                self.actors.crash_or_restart_upgrade_tool(mends, &self.statistics, &mut self.world);
             }
         }
     }
 
     fn check_events_per_instant(&mut self, at: Time) -> Result<(), InternalError> {
-        self.at_once = if self.at_once.0 == at { (at, self.at_once.1 + 1) } else { (at, 1) };
-        match self.at_once.1 > MAX_EVENTS_PER_INSTANT {
+        self.events_at_instant =
+            if self.events_at_instant.0 == at { (at, self.events_at_instant.1 + 1) } else { (at, 1) };
+        match self.events_at_instant.1 > MAX_EVENTS_PER_INSTANT {
             true => Err(self.self_check_error(Broken::ZeroTimeLoop { at, events: MAX_EVENTS_PER_INSTANT })),
             false => Ok(()),
         }
     }
 
-    fn self_check_error(&self, broken: Broken) -> InternalError {
-        InternalError::Broken { broken, seed: self.seed }
+    fn self_check_error(&self, violation: Broken) -> InternalError {
+        InternalError::Broken { broken: violation, seed: self.seed }
     }
 
     /// Passes the trace events of one simulation event to the observers.
@@ -420,17 +426,18 @@ impl Simulation {
         }
         let mut facts = std::mem::take(&mut self.world.effects().facts);
         let mut raft = false;
-        let is_recorded = self.recorder.is_some() && !record::is_routine_proxy_sync(&facts, &self.world);
+        let is_recorded = self.recorder.is_some() && !record::is_routine_kube_proxy_sync(&facts, &self.world);
         for fact in &facts {
             let heard = Heard { at: now, event, fact: *fact };
-            self.digest.hear(&heard, &DigestNameResolver(&self.world, &self.names));
+            self.digest.hear(&heard, &DigestNameResolver(&self.world, &self.name_hashes));
             self.invariants.hear(&heard, self.world.store()).map_err(|broken| self.self_check_error(broken))?;
-            self.figures.hear(&heard, self.world.store(), &self.demands);
-            if let Some(harms) = &mut self.harms {
-                let state = RunState { spec: self.world.spec(), store: self.world.store(), figures: &self.figures };
+            self.statistics.hear(&heard, self.world.store(), &self.pdb_requirements);
+            if let Some(harms) = &mut self.impact_tracker {
+                let state =
+                    RunState { spec: self.world.spec(), store: self.world.store(), statistics: &self.statistics };
                 harms.observe(&heard, state);
             }
-            if !self.own.is_empty() {
+            if !self.custom_invariants.is_empty() {
                 self.check_custom_invariants(event);
             }
             self.faults.on_trace_event(&heard, &mut self.world);
@@ -451,8 +458,8 @@ impl Simulation {
 
     /// Evaluates the user-defined invariants.
     fn check_custom_invariants(&mut self, event: u64) {
-        let truth = Truth::new(self.world.now(), &self.figures, self.world.store(), self.world.spec());
-        self.own.ask(&truth, event);
+        let truth = Truth::new(self.world.now(), &self.statistics, self.world.store(), self.world.spec());
+        self.custom_invariants.ask(&truth, event);
     }
 
     /// Ends the run at `at`: counts the remaining client requests, flushes the remaining trace events and runs the
@@ -461,7 +468,7 @@ impl Simulation {
         let at = if at == Time::NEVER { self.world.now() } else { at };
         let pushed = self.world.effects().queue.pushed();
         self.world.finish(at);
-        self.notify_observers(NO_EVENT, pushed)?;
+        self.notify_observers(NO_EVENT_ID, pushed)?;
         self.world.etcd().check().map_err(|broken| self.self_check_error(Broken::Raft(broken.to_string())))?;
         for (group, ledger) in self.world.traffic().ledgers().entries() {
             let accounted = ledger.ok + ledger.lost_in_all() + ledger.abandoned + ledger.in_flight;
@@ -488,14 +495,14 @@ impl Simulation {
         let recorder = self.recorder.take();
         let trace = recorder.map(|recorder| recorder.into_trace(&self.world, self.faults.fault_labels(&self.world)));
         let mut outcome = evaluate::build_outcome(scenario, &self, ending, limit, digest, self.seed, trace.as_ref());
-        if self.brief {
+        if self.totals_only {
             return Ok(Finished { outcome, trace });
         }
         // A large cluster has many upgrade steps. To limit peak memory, copy the node names into one string and drop
         // the cluster model before building the list of steps.
         let labels: Vec<&str> = self.world.cloud().instances().iter().map(|instance| instance.label.as_str()).collect();
         let labels = labels.join("\n");
-        let steps = self.figures.steps;
+        let steps = self.statistics.steps;
         drop(self.world);
         outcome.upgrade.steps =
             evaluate::steps_with_node_names(&steps, &labels.lines().collect::<Vec<&str>>(), &scenario.spec);
@@ -550,7 +557,7 @@ mod tests {
         let whole = run(&plan, 2, Watch::default()).unwrap().outcome;
         assert!(whole.requests.lost > 0 && !whole.workloads.is_empty());
         for needs in [OutcomeDetailLevel::Totals, OutcomeDetailLevel::Findings] {
-            let part = run_for_needed_results(needs, &plan, 2, Watch::default()).unwrap().outcome;
+            let part = run_with_detail_level(needs, &plan, 2, Watch::default()).unwrap().outcome;
             assert_eq!((&part.digest, &part.reasons), (&whole.digest, &whole.reasons));
             assert_eq!((part.requests.lost, part.requests.exposed_s), (whole.requests.lost, whole.requests.exposed_s));
             assert_eq!(part.workloads == whole.workloads, needs == OutcomeDetailLevel::Findings);

@@ -1,6 +1,6 @@
 //! A summary of cluster health without object names, used to detect that a run has recovered from a fault.
 
-use super::scene::{PEER_COUNT_CAP, Progress};
+use super::scene::{MAX_COUNTED_READY_PEERS, Progress};
 use super::simulation::Simulation;
 use crate::world::ids::{AppId, NodeId};
 use crate::world::store::{Component, NodeReady};
@@ -9,79 +9,82 @@ use crate::world::store::{Component, NodeReady};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RecoveryCheckGranularity {
     /// Each workload has the same Ready pod counts per node, on nodes with the same upgrade status.
-    Machines,
+    PodsPerNode,
     /// No workload has fewer Ready pods or less redundancy. Used for large clusters, where some pods always land on
     /// other nodes after a fault, just as they do with another seed.
-    Apps,
+    WorkloadRedundancy,
 }
 
 /// The health of the control plane, the nodes and the workloads at one time.
 #[derive(Clone, Debug)]
 pub(super) struct ClusterHealth {
-    plane: InfrastructureHealth,
-    pods: WorkloadHealth,
+    infrastructure: InfrastructureHealth,
+    workloads: WorkloadHealth,
 }
 
 /// The health of the nodes and the control plane.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct InfrastructureHealth {
     /// Number of Ready nodes, and how many of them are schedulable.
-    nodes: (usize, usize),
+    ready_and_schedulable_nodes: (usize, usize),
     /// Number of ready API servers and of serving etcd members.
-    masters: (usize, usize),
+    ready_api_servers_and_etcd_members: (usize, usize),
     /// Whether a controller manager and a scheduler hold their leader-election leases.
-    leases: [bool; 2],
+    is_lease_held: [bool; 2],
     /// Number of API clients whose writes currently cannot be stored.
-    unserved: usize,
+    clients_unable_to_write: usize,
 }
 
 /// The Ready pods of each workload.
 #[derive(Clone, Debug)]
 enum WorkloadHealth {
-    Machines(Vec<PodsPerNode>),
-    Apps(Vec<WorkloadRedundancy>),
+    PerNode(Vec<PodsPerNode>),
+    PerWorkload(Vec<WorkloadRedundancy>),
 }
 
 /// For each node that hosts a workload: its upgrade status and the workload's Ready pods on it. Sorted.
 type PodsPerNode = Vec<(Progress, u32)>;
 
-/// A workload's Ready pods, and how many remain (capped at `PEER_COUNT_CAP`) after losing any one node that has yet to
+/// A workload's Ready pods, and how many remain (capped at `MAX_COUNTED_READY_PEERS`) after losing any one node that has yet to
 /// be upgraded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct WorkloadRedundancy {
-    ready: u32,
-    spare: u32,
+    ready_pods: u32,
+    ready_after_node_loss: u32,
 }
 
 impl WorkloadRedundancy {
     fn from_pods_per_node(hosts: &PodsPerNode) -> WorkloadRedundancy {
         let ready = hosts.iter().map(|(_, pods)| pods).sum();
         let at_stake = hosts.iter().filter(|(came, _)| *came != Progress::Behind).map(|(_, pods)| *pods).max();
-        WorkloadRedundancy { ready, spare: PEER_COUNT_CAP.min(ready - at_stake.unwrap_or(0)) }
+        WorkloadRedundancy {
+            ready_pods: ready,
+            ready_after_node_loss: MAX_COUNTED_READY_PEERS.min(ready - at_stake.unwrap_or(0)),
+        }
     }
 
     fn is_at_least(self, other: WorkloadRedundancy) -> bool {
-        self.ready >= other.ready && self.spare >= other.spare
+        self.ready_pods >= other.ready_pods && self.ready_after_node_loss >= other.ready_after_node_loss
     }
 }
 
 impl ClusterHealth {
     pub(super) fn measure(run: &Simulation, granularity: RecoveryCheckGranularity) -> ClusterHealth {
         let pods = match granularity {
-            RecoveryCheckGranularity::Machines => WorkloadHealth::Machines(pods_per_node(run).collect()),
-            RecoveryCheckGranularity::Apps => WorkloadHealth::Apps(
+            RecoveryCheckGranularity::PodsPerNode => WorkloadHealth::PerNode(pods_per_node(run).collect()),
+            RecoveryCheckGranularity::WorkloadRedundancy => WorkloadHealth::PerWorkload(
                 pods_per_node(run).map(|hosts| WorkloadRedundancy::from_pods_per_node(&hosts)).collect(),
             ),
         };
-        ClusterHealth { plane: InfrastructureHealth::measure(run), pods }
+        ClusterHealth { infrastructure: InfrastructureHealth::measure(run), workloads: pods }
     }
 
     /// Whether the cluster in `run` is currently as healthy as it was when this summary was taken.
     pub(super) fn is_restored_in(&self, run: &Simulation) -> bool {
-        self.plane == InfrastructureHealth::measure(run)
-            && match &self.pods {
-                WorkloadHealth::Machines(apps) => pods_per_node(run).zip(apps).all(|(hosts, calm)| hosts == *calm),
-                WorkloadHealth::Apps(apps) => pods_per_node(run)
+        self.infrastructure == InfrastructureHealth::measure(run)
+            && match &self.workloads {
+                WorkloadHealth::PerNode(apps) => pods_per_node(run).zip(apps).all(|(hosts, calm)| hosts == *calm),
+                WorkloadHealth::PerWorkload(apps) => pods_per_node(run)
                     .zip(apps)
                     .all(|(hosts, calm)| WorkloadRedundancy::from_pods_per_node(&hosts).is_at_least(*calm)),
             }
@@ -97,13 +100,13 @@ impl InfrastructureHealth {
         let held = |component| world.store().lease(component).0.holder.is_some();
         let serves = world.etcd().serving_predicate();
         InfrastructureHealth {
-            nodes: (ready().count(), ready().filter(|node| !node.unschedulable).count()),
-            masters: (
+            ready_and_schedulable_nodes: (ready().count(), ready().filter(|node| !node.unschedulable).count()),
+            ready_api_servers_and_etcd_members: (
                 masters().filter(|master| world.api().is_ready(*master)).count(),
                 masters().filter(|master| serves(*master)).count(),
             ),
-            leases: [held(Component::ControllerManager), held(Component::Scheduler)],
-            unserved: world.api().unserved(),
+            is_lease_held: [held(Component::ControllerManager), held(Component::Scheduler)],
+            clients_unable_to_write: world.api().unserved(),
         }
     }
 }

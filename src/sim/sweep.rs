@@ -59,8 +59,8 @@ pub fn sweep(scenario: &Scenario, seeds: Range<u64>, jobs: usize) -> Result<Swee
 struct RunSummary {
     verdict: Verdict,
     events: u64,
-    sent: u64,
-    lost: u64,
+    sent_requests: u64,
+    lost_requests: u64,
     digest: String,
 }
 
@@ -69,8 +69,8 @@ impl RunSummary {
         RunSummary {
             verdict: outcome.verdict,
             events: outcome.events,
-            sent: outcome.requests.sent,
-            lost: outcome.requests.lost,
+            sent_requests: outcome.requests.sent,
+            lost_requests: outcome.requests.lost,
             digest: outcome.digest.clone(),
         }
     }
@@ -110,8 +110,8 @@ impl Sweep {
                     Verdict::Undecided => self.undecided += 1,
                 }
                 self.events += kept.events;
-                self.sent += kept.sent;
-                self.lost += kept.lost;
+                self.sent += kept.sent_requests;
+                self.lost += kept.lost_requests;
                 digest.update(&seed.to_le_bytes()).update(kept.digest.as_bytes());
             }
             Err(why) => self.failed.push(Failed { seed, why }),
@@ -130,7 +130,13 @@ mod tests {
 
     fn fake_run(seed: u64) -> Result<RunSummary, String> {
         let verdict = [Verdict::Holds, Verdict::Refuted, Verdict::Undecided][(seed % 3) as usize];
-        Ok(RunSummary { verdict, events: seed, sent: 2 * seed, lost: 1, digest: format!("{:032x}", seed * seed) })
+        Ok(RunSummary {
+            verdict,
+            events: seed,
+            sent_requests: 2 * seed,
+            lost_requests: 1,
+            digest: format!("{:032x}", seed * seed),
+        })
     }
 
     #[test]

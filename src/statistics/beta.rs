@@ -3,7 +3,7 @@
 use crate::engine::ln_binomial_mass;
 
 /// Maximum number of continued-fraction terms. Convergence takes about the square root of the larger parameter.
-const MAX_TERMS: u32 = 1_000_000;
+const MAX_CONTINUED_FRACTION_TERMS: u32 = 1_000_000;
 /// Replaces near-zero denominators in the continued fraction to avoid division by zero.
 const MIN_DENOMINATOR: f64 = 1e-300;
 /// The continued fraction has converged when a step changes it by less than this relative amount.
@@ -34,7 +34,7 @@ fn beta_cdf_below_mean(x: f64, a: f64, b: f64) -> f64 {
 fn continued_fraction(x: f64, a: f64, b: f64) -> f64 {
     let away = |value: f64| if value.abs() < MIN_DENOMINATOR { MIN_DENOMINATOR } else { value };
     let (mut value, mut above, mut below) = (1.0_f64, 1.0_f64, 0.0_f64);
-    for term in 1..=MAX_TERMS {
+    for term in 1..=MAX_CONTINUED_FRACTION_TERMS {
         let m = f64::from(term / 2);
         let coefficient = match term % 2 {
             0 => m * (b - m) * x / ((a + 2.0 * m - 1.0) * (a + 2.0 * m)),
@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_agree_with_another_implementation() {
+    fn beta_cdf_agrees_with_the_statrs_crate() {
         for (a, b) in [(1.0, 1.0), (0.5, 0.5), (2.0, 5.0), (13.0, 1.0), (40.0, 60.0), (0.5, 300.0), (700.0, 900.0)] {
             for x in [0.001, 0.02, 0.1, 0.4, 0.5, 0.77, 0.98] {
                 let (ours, theirs) = (beta_cdf(x, a, b), statrs::function::beta::beta_reg(a, b, x));
@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn values_match_known_closed_forms() {
+    fn beta_cdf_matches_known_closed_forms() {
         // I_x(a, 1) = x^a and I_x(1, b) = 1 - (1 - x)^b.
         for x in [1e-6, 0.3, 0.9] {
             assert!((beta_cdf(x, 7.0, 1.0) / libm::pow(x, 7.0) - 1.0).abs() < 1e-12);

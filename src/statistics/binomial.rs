@@ -80,12 +80,12 @@ pub(super) fn bisect(predicate: impl Fn(f64) -> bool) -> f64 {
 mod tests {
     use super::*;
 
-    fn assert_close(ours: f64, expected: f64, relative: f64) {
-        assert!((ours / expected - 1.0).abs() < relative, "{ours} instead of {expected}");
+    fn assert_close(actual: f64, expected: f64, relative_tolerance: f64) {
+        assert!((actual / expected - 1.0).abs() < relative_tolerance, "{actual} instead of {expected}");
     }
 
     #[test]
-    fn probabilities_are_the_sums_of_their_terms() {
+    fn binomial_tails_equal_the_sums_of_their_terms() {
         let choose = |n: u64, k: u64| (0..k).fold(1.0, |c, i| c * (n - i) as f64 / (i + 1) as f64);
         for (n, p) in [(1, 0.2), (7, 0.5), (30, 0.03), (60, 0.9)] {
             let term = |k: u64| choose(n, k) * libm::pow(p, k as f64) * libm::pow(1.0 - p, (n - k) as f64);
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn handles_a_million_trials() {
+    fn clopper_pearson_stays_accurate_for_a_million_trials() {
         let interval = clopper_pearson(20_000, 1_000_000, 0.9999);
         // By the normal approximation, the half-width is 3.8906 standard errors of 1.4e-4.
         assert_close(interval.width(), 2.0 * 3.890_6 * 1.4e-4, 1e-3);

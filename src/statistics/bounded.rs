@@ -10,7 +10,7 @@ use super::Interval;
 pub struct Mean {
     count: u64,
     sum: f64,
-    squares: f64,
+    sum_of_squares: f64,
 }
 
 impl Mean {
@@ -20,7 +20,7 @@ impl Mean {
         let value = value.clamp(0.0, 1.0);
         self.count += 1;
         self.sum += value;
-        self.squares += value * value;
+        self.sum_of_squares += value * value;
     }
 
     /// Returns the sample size.
@@ -37,7 +37,7 @@ impl Mean {
     pub fn variance(&self) -> f64 {
         match self.count {
             0 | 1 => 0.0,
-            n => ((self.squares - self.sum * self.mean()) / (n - 1) as f64).max(0.0),
+            n => ((self.sum_of_squares - self.sum * self.mean()) / (n - 1) as f64).max(0.0),
         }
     }
 
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn hoeffding_needs_738_values_for_five_percent_at_95() {
+    fn hoeffding_needs_738_samples_for_a_5_percent_half_width_at_95_percent_confidence() {
         // The half-width is at most 0.05 for n >= ln(40) / (2 x 0.0025) = 737.8, which matches the UPPAAL manual.
         let half = |n: usize| mean_of(vec![0.5; n]).hoeffding(0.95).width() / 2.0;
         assert!(half(738) <= 0.05 && half(737) > 0.05);
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn low_variance_gives_a_much_tighter_interval() {
+    fn empirical_bernstein_is_much_tighter_than_hoeffding_at_low_variance() {
         let rare = mean_of((0..10_000).map(|i| if i % 1_000 == 0 { 0.1 } else { 0.0 }));
         assert!(rare.empirical_bernstein(0.99).high < 0.0019, "{:?}", rare.empirical_bernstein(0.99));
         assert!(rare.hoeffding(0.99).high > 0.016);

@@ -91,9 +91,9 @@ pub fn coverage(repetitions: &[Vec<Placed>], dependence: Dependence) -> Tails {
 }
 
 /// Returns the probabilities of 0, 1, 2, ... successes in independent trials with the given success probabilities.
-fn poisson_binomial_pmf(chances: impl Iterator<Item = f64>) -> Vec<f64> {
+fn poisson_binomial_pmf(probabilities: impl Iterator<Item = f64>) -> Vec<f64> {
     let mut weights = vec![1.0];
-    for chance in chances {
+    for chance in probabilities {
         weights.push(0.0);
         for count in (0..weights.len()).rev() {
             let from_below = if count == 0 { 0.0 } else { weights[count - 1] };
@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn unequal_probabilities_match_a_worked_example() {
+    fn coverage_test_with_unequal_probabilities_matches_a_worked_example() {
         let placed = |inside, chance| Placed { inside, chance: (chance, chance) };
         let tails = coverage(&[vec![placed(true, 0.5), placed(true, 0.2)]], Dependence::Independent);
         assert!((tails.high - 0.1).abs() < 1e-15 && (tails.low - 1.0).abs() < 1e-15);
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn each_repetition_is_counted_once() {
+    fn coverage_test_uses_one_value_from_each_dependent_repetition() {
         let same = vec![trials_with_coverage(0, 10, 0.9); 3];
         let once = coverage(&same, Dependence::OneOfEach);
         assert!((once.low - 0.001).abs() < 1e-12, "three values, not thirty");

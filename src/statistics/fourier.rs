@@ -3,7 +3,6 @@
 use std::f64::consts::TAU;
 use std::ops::{Add, Mul, Sub};
 
-/// A complex number.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct Complex {
     pub(super) re: f64,

@@ -47,7 +47,7 @@ mod tests {
     }
 
     #[test]
-    fn quantiles_are_those_of_r_type_7() {
+    fn quantiles_match_the_default_type_7_method_of_r() {
         // In R, quantile(c(1, 2, 4, 8, 16), c(0, .05, .25, .5, .9, .95, 1)) gives 1, 1.2, 2, 4, 12.8, 14.4, 16.
         let values = [1.0, 2.0, 4.0, 8.0, 16.0];
         for (p, expected) in [(0, 1.0), (5, 1.2), (25, 2.0), (50, 4.0), (90, 12.8), (95, 14.4), (100, 16.0)] {
@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn integers_round_to_the_nearest_and_never_overflow() {
+    fn integer_quantiles_round_to_the_nearest_and_never_overflow() {
         assert_eq!(of_integers(&[1, 2], percent(50)), Some(2));
         assert_eq!(of_integers(&[1, 2], percent(49)), Some(1));
         assert_eq!(of_integers(&[0, u64::MAX], percent(50)), Some(u64::MAX / 2 + 1));

@@ -75,33 +75,33 @@ fn mid_ranks<T: Ord + Copy>(smaller_sample: &[T], larger_sample: &[T]) -> (Vec<u
     (ranks, of_few)
 }
 
-/// Returns the tail probabilities of `observed` among the sums of all subsets of `chosen` scores.
-fn subset_sum_tails(scores: &[usize], chosen: usize, observed: usize) -> Tails {
+/// Returns the tail probabilities of `observed_sum` among the sums of all subsets of `subset_size` scores.
+fn subset_sum_tails(scores: &[usize], subset_size: usize, observed_sum: usize) -> Tails {
     let mut scores = scores.to_vec();
     scores.sort_unstable();
     // Shift the scores to start at 0 and divide them by their GCD, to minimize the range of possible sums.
     let least = scores[0];
     let step = scores.iter().fold(0, |step, score| greatest_common_divisor(step, score - least)).max(1);
-    let observed = (observed - chosen * least) / step;
+    let observed_sum = (observed_sum - subset_size * least) / step;
     scores.iter_mut().for_each(|score| *score = (*score - least) / step);
-    let lowest: usize = scores[..chosen].iter().sum();
-    let highest: usize = scores[scores.len() - chosen..].iter().sum();
-    let weights = subset_sum_distribution(&scores, chosen, lowest, highest);
-    Tails::from_weights(observed - lowest, &weights)
+    let lowest: usize = scores[..subset_size].iter().sum();
+    let highest: usize = scores[scores.len() - subset_size..].iter().sum();
+    let weights = subset_sum_distribution(&scores, subset_size, lowest, highest);
+    Tails::from_weights(observed_sum - lowest, &weights)
 }
 
-/// Returns the probability of each sum in `lowest..=highest` for a random subset of `chosen` scores.
-fn subset_sum_distribution(scores: &[usize], chosen: usize, lowest: usize, highest: usize) -> Vec<f64> {
-    let length = (highest - lowest + 1).next_power_of_two();
+/// Returns the probability of each sum in `lowest..=highest` for a random subset of `subset_size` scores.
+fn subset_sum_distribution(scores: &[usize], subset_size: usize, min_sum: usize, max_sum: usize) -> Vec<f64> {
+    let length = (max_sum - min_sum + 1).next_power_of_two();
     let mut powers = vec![Complex::default(); length];
     for score in scores {
         powers[score & (length - 1)].re += 1.0;
     }
     fft_in_place(&mut powers);
-    let ratios = newton_identity_coefficients(scores.len(), chosen);
+    let ratios = newton_identity_coefficients(scores.len(), subset_size);
     let mut image = vec![Complex::default(); length];
-    let mut here = vec![Complex::default(); chosen];
-    let mut sums = vec![Complex::ONE; chosen + 1];
+    let mut here = vec![Complex::default(); subset_size];
+    let mut sums = vec![Complex::ONE; subset_size + 1];
     for frequency in 0..=length / 2 {
         // The k-th power sum at this frequency equals the first power sum at k times the frequency.
         let mut place = 0;
@@ -109,7 +109,7 @@ fn subset_sum_distribution(scores: &[usize], chosen: usize, lowest: usize, highe
             place = (place + frequency) & (length - 1);
             *power = powers[place];
         }
-        for (size, ratios) in (1..=chosen).zip(&ratios) {
+        for (size, ratios) in (1..=subset_size).zip(&ratios) {
             let (mut re, mut im) = (0.0, 0.0);
             for ((power, ratio), sum) in here.iter().zip(ratios).zip(sums[..size].iter().rev()) {
                 re += (power.re * sum.re - power.im * sum.im) * ratio;
@@ -117,27 +117,27 @@ fn subset_sum_distribution(scores: &[usize], chosen: usize, lowest: usize, highe
             }
             sums[size] = Complex { re, im };
         }
-        image[frequency] = sums[chosen].conjugate();
-        image[(length - frequency) & (length - 1)] = sums[chosen];
+        image[frequency] = sums[subset_size].conjugate();
+        image[(length - frequency) & (length - 1)] = sums[subset_size];
     }
     fft_in_place(&mut image);
-    (lowest..=highest).map(|sum| (image[sum & (length - 1)].re / length as f64).max(0.0)).collect()
+    (min_sum..=max_sum).map(|sum| (image[sum & (length - 1)].re / length as f64).max(0.0)).collect()
 }
 
-/// Returns the coefficients of Newton's identities for each subset size from 1 to `chosen`, out of `count` scores.
+/// Returns the coefficients of Newton's identities for each subset size from 1 to `subset_size`, out of `score_count` scores.
 ///
 /// The identity is `e_m = 1/m sum (-1)^(k-1) e_(m-k) p_k`. Each `e_m` is divided by the number of subsets of size `m`
 /// to prevent overflow.
-fn newton_identity_coefficients(count: usize, chosen: usize) -> Vec<Vec<f64>> {
+fn newton_identity_coefficients(score_count: usize, subset_size: usize) -> Vec<Vec<f64>> {
     let of_size = |size: usize| {
         let mut choices = -1.0 / size as f64;
         let terms = (0..size).map(|i| {
-            choices *= -((size - i) as f64) / (count - size + 1 + i) as f64;
+            choices *= -((size - i) as f64) / (score_count - size + 1 + i) as f64;
             choices
         });
         terms.collect()
     };
-    (1..=chosen).map(of_size).collect()
+    (1..=subset_size).map(of_size).collect()
 }
 
 fn greatest_common_divisor(one: usize, other: usize) -> usize {
@@ -163,24 +163,24 @@ mod tests {
         Tails { low: low / all, high: high / all }
     }
 
-    /// Counts the subsets of `chosen` scores that have each sum, by plain dynamic programming.
-    fn count_subset_sums(scores: &[usize], chosen: usize) -> Vec<f64> {
+    /// Counts the subsets of `subset_size` scores that have each sum, by plain dynamic programming.
+    fn count_subset_sums(scores: &[usize], subset_size: usize) -> Vec<f64> {
         let most: usize = scores.iter().sum();
-        let mut ways = vec![vec![0.0; most + 1]; chosen + 1];
+        let mut ways = vec![vec![0.0; most + 1]; subset_size + 1];
         ways[0][0] = 1.0;
         for score in scores {
-            for size in (1..=chosen).rev() {
+            for size in (1..=subset_size).rev() {
                 for sum in (*score..=most).rev() {
                     ways[size][sum] += ways[size - 1][sum - score];
                 }
             }
         }
-        ways.swap_remove(chosen)
+        ways.swap_remove(subset_size)
     }
 
-    fn assert_close(ours: Tails, theirs: Tails, what: &str) {
-        let apart = (ours.low - theirs.low).abs().max((ours.high - theirs.high).abs());
-        assert!(apart < 1e-11, "{what}: {ours:?} instead of {theirs:?}");
+    fn assert_close(actual: Tails, expected: Tails, case_name: &str) {
+        let apart = (actual.low - expected.low).abs().max((actual.high - expected.high).abs());
+        assert!(apart < 1e-11, "{case_name}: {actual:?} instead of {expected:?}");
     }
 
     fn sample_values(count: usize, distinct_values: u64, seed: u64) -> Vec<u32> {
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn critical_values_are_those_of_the_published_tables() {
+    fn mann_whitney_critical_values_match_published_tables() {
         // At the two-sided 5% level, Mann-Whitney rejects U = 2 but not 3 for sample sizes 5 and 5, and U = 17 but not
         // 18 for sizes 8 and 10.
         let with_u = |n: u32, m: u32, u: u32| {

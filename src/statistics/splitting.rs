@@ -21,17 +21,17 @@ pub trait Rare {
     type Error;
     /// Returns the number of levels. Reaching the last level is the rare event.
     fn levels(&self) -> usize;
-    /// Creates the initial state of a run from the random seed `luck`.
+    /// Creates the initial state of a run from a random seed.
     ///
     /// # Errors
     /// Fails if the run cannot be started.
-    fn begin(&self, luck: u64) -> Result<Self::State, Self::Error>;
-    /// Continues a run with the random seed `luck`. Returns `true` as soon as it reaches `level` (counted from 1), or
+    fn begin(&self, seed: u64) -> Result<Self::State, Self::Error>;
+    /// Continues a run with a new random seed. Returns `true` as soon as the run reaches `level` (counted from 1), or
     /// `false` if it ends first.
     ///
     /// # Errors
     /// Fails if the run cannot be completed.
-    fn reach(&self, state: &mut Self::State, level: usize, luck: u64) -> Result<bool, Self::Error>;
+    fn reach(&self, state: &mut Self::State, level: usize, seed: u64) -> Result<bool, Self::Error>;
 }
 
 /// How many runs attempted one splitting level, and how many reached it.
@@ -111,7 +111,7 @@ pub fn estimate(replicates: &[Replicate], levels: usize, confidence: f64) -> Est
             (sum.runs, sum.reached) = (sum.runs + level.runs, sum.reached + level.reached);
         }
     }
-    // Replicates that all found nothing have no variance, so bound the fraction of each level that was tried instead.
+    // If no replicate hit the rare event, the variance is zero, so bound each level's success fraction instead.
     let each = 1.0 - (1.0 - confidence) / levels.max(1) as f64;
     let limit = || sums.iter().map(|level| upper_limit(level.reached, level.runs, each)).product();
     let interval =
@@ -126,17 +126,17 @@ mod tests {
     /// A random walk that starts at 1, steps up with probability `up` and otherwise down, and ends at 0 or `top`.
     /// Splitting levels are `step` apart.
     struct RandomWalk {
-        up: f64,
-        top: u64,
-        step: u64,
+        up_probability: f64,
+        upper_bound: u64,
+        level_spacing: u64,
     }
 
     impl RandomWalk {
         /// Returns the exact probability of reaching `top`, by the gambler's ruin formula `((q/p) - 1) / ((q/p)^top -
         /// 1)`.
         fn exact_probability(&self) -> f64 {
-            let odds = (1.0 - self.up) / self.up;
-            (odds - 1.0) / (libm::pow(odds, self.top as f64) - 1.0)
+            let odds = (1.0 - self.up_probability) / self.up_probability;
+            (odds - 1.0) / (libm::pow(odds, self.upper_bound as f64) - 1.0)
         }
     }
 
@@ -144,16 +144,16 @@ mod tests {
         type State = u64;
         type Error = std::convert::Infallible;
         fn levels(&self) -> usize {
-            ((self.top - 1) / self.step) as usize
+            ((self.upper_bound - 1) / self.level_spacing) as usize
         }
         fn begin(&self, _: u64) -> Result<u64, Self::Error> {
             Ok(1)
         }
         fn reach(&self, state: &mut u64, level: usize, luck: u64) -> Result<bool, Self::Error> {
-            let goal = 1 + level as u64 * self.step;
+            let goal = 1 + level as u64 * self.level_spacing;
             let mut draw = Draws::new(luck, 1).at(0, Name(0), 0);
             while *state > 0 && *state < goal {
-                *state = if draw.unit() < self.up { *state + 1 } else { *state - 1 };
+                *state = if draw.unit() < self.up_probability { *state + 1 } else { *state - 1 };
             }
             Ok(*state >= goal)
         }
@@ -165,7 +165,7 @@ mod tests {
 
     #[test]
     fn a_one_in_ten_million_event_is_estimated_with_a_few_thousand_runs() {
-        let walk = RandomWalk { up: 0.3, top: 21, step: 2 };
+        let walk = RandomWalk { up_probability: 0.3, upper_bound: 21, level_spacing: 2 };
         let found = estimate(&run_splitting_replicates(&walk, 500, 40), walk.levels(), 0.9999);
         let known = walk.exact_probability();
         assert!(known < 3e-8 && found.interval.contains(known), "{known} {found:?}");
@@ -173,8 +173,8 @@ mod tests {
     }
 
     #[test]
-    fn no_hit_gives_an_upper_limit_above_the_true_probability() {
-        let walk = RandomWalk { up: 0.1, top: 13, step: 6 };
+    fn with_no_rare_event_observed_the_upper_limit_exceeds_the_true_probability() {
+        let walk = RandomWalk { up_probability: 0.1, upper_bound: 13, level_spacing: 6 };
         let found = estimate(&run_splitting_replicates(&walk, 100, 10), walk.levels(), 0.95);
         assert_eq!((found.mean, found.interval.low), (0.0, 0.0));
         assert!((walk.exact_probability()..0.004).contains(&found.interval.high), "{found:?}");
@@ -182,14 +182,14 @@ mod tests {
 
     #[test]
     fn the_estimate_is_unbiased_even_when_most_replicates_have_no_hits() {
-        let walk = RandomWalk { up: 0.35, top: 7, step: 3 };
+        let walk = RandomWalk { up_probability: 0.35, upper_bound: 7, level_spacing: 3 };
         let found = estimate(&run_splitting_replicates(&walk, 4, 40_000), walk.levels(), 0.9999);
         assert!(found.interval.contains(walk.exact_probability()), "{} {found:?}", walk.exact_probability());
     }
 
     #[test]
     fn intervals_achieve_about_their_nominal_coverage() {
-        let walk = RandomWalk { up: 0.35, top: 9, step: 2 };
+        let walk = RandomWalk { up_probability: 0.35, upper_bound: 9, level_spacing: 2 };
         let covers = |seed: u64| {
             let all: Vec<Replicate> =
                 (0..20).map(|one| replicate(&walk, 100, seed * 1_000 + one).expect("a walk ends")).collect();

@@ -22,7 +22,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn critical_values_match_published_tables() {
+    fn student_t_critical_values_match_published_tables() {
         // Expected values are from Abramowitz and Stegun, table 26.10.
         for (freedom, expected) in [(1.0, 12.706), (5.0, 2.571), (15.0, 2.131), (30.0, 2.042), (1e6, 1.960)] {
             assert!(

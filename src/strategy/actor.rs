@@ -165,7 +165,7 @@ pub trait Actor: Debug + Send + Sync {
         None
     }
 
-    /// Returns the runbook that the actor follows, if it does.
+    /// Returns the runbook's execution state if this actor executes a runbook, and `None` otherwise.
     #[doc(hidden)]
     fn as_runbook(&self) -> Option<&RunbookRun> {
         None

@@ -10,14 +10,14 @@ use crate::world::messages::reported::Reported;
 pub(super) struct ActorSequence {
     pub(super) actor: Box<dyn Actor>,
     /// Offset added to the current upgrade tool's command IDs. Lower IDs belong to the tools that ran before it.
-    base: u32,
+    command_id_offset: u32,
     /// The lowest command ID above all those used so far.
-    next: u32,
+    next_command_id: u32,
 }
 
 impl ActorSequence {
     pub(super) fn new(actor: Box<dyn Actor>) -> ActorSequence {
-        ActorSequence { actor, base: 0, next: 0 }
+        ActorSequence { actor, command_id_offset: 0, next_command_id: 0 }
     }
 
     /// Calls the current upgrade tool with the responses to its own commands.
@@ -27,13 +27,14 @@ impl ActorSequence {
         answers: &[Answer],
         orders: &mut Orders,
     ) -> Wait {
-        let own = |answer: &Answer| Some(Answer { order: answer.order.checked_sub(self.base)?, ..*answer });
+        let own =
+            |answer: &Answer| Some(Answer { order: answer.order.checked_sub(self.command_id_offset)?, ..*answer });
         let answers: Vec<Answer> = answers.iter().filter_map(own).collect();
         let given = orders.commands.len();
         let wait = self.actor.act(cluster_view, &answers, orders);
         for (number, _) in &mut orders.commands[given..] {
-            *number += self.base;
-            self.next = self.next.max(*number + 1);
+            *number += self.command_id_offset;
+            self.next_command_id = self.next_command_id.max(*number + 1);
         }
         wait
     }
@@ -41,6 +42,6 @@ impl ActorSequence {
     /// Replaces the current upgrade tool, which has completed, with the next.
     pub(super) fn switch_to(&mut self, actor: Box<dyn Actor>, orders: &mut Orders) {
         orders.ended = None;
-        (self.actor, self.base) = (actor, self.next);
+        (self.actor, self.command_id_offset) = (actor, self.next_command_id);
     }
 }

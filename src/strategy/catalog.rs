@@ -51,7 +51,7 @@ pub static CATALOG: &[&StrategyEntry] = &[
     &second_pool::BLUE_GREEN_MANUAL,
     &second_pool::CANARY_POOL,
     &own_plan::PLAN,
-    &runbook::RUNBOOK,
+    &runbook::RUNBOOK_STRATEGY,
     &baselines::IN_PLACE_NO_DRAIN,
     &baselines::BIG_BANG,
     &baselines::MASTERS_PARALLEL,
@@ -82,7 +82,7 @@ impl StrategyEntry {
     /// is not known in advance.
     pub fn replaces_machines(&self) -> bool {
         let among = |all: &[&StrategyEntry]| all.iter().any(|other| std::ptr::eq(*other, self));
-        among(CATALOG) && !among(IN_PLACE_STRATEGIES) && !among(&[&own_plan::PLAN, &runbook::RUNBOOK])
+        among(CATALOG) && !among(IN_PLACE_STRATEGIES) && !among(&[&own_plan::PLAN, &runbook::RUNBOOK_STRATEGY])
     }
 }
 

@@ -16,7 +16,7 @@ use crate::world::messages::reported::{Goal, Reported};
 
 /// The final patch release of each end-of-life minor version, as `(minor, patch)`. These are the default intermediate
 /// versions. Source: kubernetes.io/releases/patch-releases, non-active branch history.
-const LAST_PATCHES: [(u16, u16); 19] = [
+const FINAL_PATCH_BY_MINOR_VERSION: [(u16, u16); 19] = [
     (12, 10),
     (13, 12),
     (14, 10),
@@ -40,7 +40,9 @@ const LAST_PATCHES: [(u16, u16); 19] = [
 
 /// Returns the upgrade path for `hops = "each-minor"`: one version for each intermediate minor version, then `to`.
 pub fn each_minor(from: Version, to: Version) -> Vec<Version> {
-    let last = |minor: u16| LAST_PATCHES.iter().find(|(known, _)| *known == minor).map_or(0, |(_, patch)| *patch);
+    let last = |minor: u16| {
+        FINAL_PATCH_BY_MINOR_VERSION.iter().find(|(known, _)| *known == minor).map_or(0, |(_, patch)| *patch)
+    };
     let between = (from.minor + 1..to.minor).map(|minor| Version::new(to.major, minor, last(minor)));
     between.chain([to]).collect()
 }
@@ -85,46 +87,46 @@ pub(crate) fn version_steps_within_skew(
 pub struct Hops {
     goals: Vec<Goal>,
     /// Index of the current upgrade step in `goals`.
-    at: usize,
+    goal_index: usize,
     /// The strategy in its initial state, cloned for each upgrade step.
-    fresh: Box<dyn Actor>,
+    initial_strategy: Box<dyn Actor>,
     /// The strategy instance that runs the current upgrade step.
-    relay: ActorSequence,
+    current_strategy: ActorSequence,
 }
 
 impl Hops {
     /// Wraps the upgrade tool `actor` so that it runs once for each of `goals`.
     pub fn new(actor: Box<dyn Actor>, goals: Vec<Goal>) -> Hops {
-        Hops { goals, at: 0, fresh: actor.clone(), relay: ActorSequence::new(actor) }
+        Hops { goals, goal_index: 0, initial_strategy: actor.clone(), current_strategy: ActorSequence::new(actor) }
     }
 }
 
 impl Actor for Hops {
     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
         loop {
-            let seen = Reported { goal: self.goals.get(self.at).copied().unwrap_or(seen.goal), ..*seen };
-            let wait = self.relay.run_current_actor(&seen, answers, orders);
-            let done = matches!(orders.ended, Some(Ok(()))) && self.at + 1 < self.goals.len();
+            let seen = Reported { goal: self.goals.get(self.goal_index).copied().unwrap_or(seen.goal), ..*seen };
+            let wait = self.current_strategy.run_current_actor(&seen, answers, orders);
+            let done = matches!(orders.ended, Some(Ok(()))) && self.goal_index + 1 < self.goals.len();
             if !done {
                 return wait;
             }
             orders.remarks.push(format!(
                 "upgrade step {} of {} finished at version {}",
-                self.at + 1,
+                self.goal_index + 1,
                 self.goals.len(),
                 seen.goal.plane
             ));
-            self.at += 1;
-            self.relay.switch_to(self.fresh.clone(), orders);
+            self.goal_index += 1;
+            self.current_strategy.switch_to(self.initial_strategy.clone(), orders);
         }
     }
 
     fn api_rate(&self) -> (u32, u32) {
-        self.fresh.api_rate()
+        self.initial_strategy.api_rate()
     }
 
     fn maintenance_window(&self) -> Option<Window> {
-        self.fresh.maintenance_window()
+        self.initial_strategy.maintenance_window()
     }
 
     fn boxed_clone(&self) -> Box<dyn Actor> {

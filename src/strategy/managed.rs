@@ -28,7 +28,7 @@ impl ManagedProvider {
         prefixes.into_iter().find(|(prefix, _)| name.starts_with(prefix)).map(|(_, provider)| provider)
     }
 
-    /// The control-plane upgrade, as in the provider's own strategies.
+    /// Returns the upgrade plan's stage for the control plane, the same as in the provider's built-in strategies.
     fn control_plane_stage(self) -> Stage {
         match self {
             ManagedProvider::Eks => reverting_control_plane(EKS_MANAGED.entry.defaults().span("control_plane_timeout")),
@@ -40,19 +40,19 @@ impl ManagedProvider {
 /// An upgrade tool that may touch only the workers.
 #[derive(Clone, Debug)]
 pub(crate) struct WorkersOnlyTool {
-    relay: ActorSequence,
-    /// The tool, while the provider is still upgrading the control plane.
-    waiting: Option<Box<dyn Actor>>,
+    sequence: ActorSequence,
+    /// The tool that upgrades the workers, held here until the provider has upgraded the control plane.
+    pending_worker_tool: Option<Box<dyn Actor>>,
 }
 
 impl WorkersOnlyTool {
     /// Runs `tool` and leaves the control plane at its version.
     pub(crate) fn new(tool: Box<dyn Actor>) -> WorkersOnlyTool {
-        WorkersOnlyTool { relay: ActorSequence::new(tool), waiting: None }
+        WorkersOnlyTool { sequence: ActorSequence::new(tool), pending_worker_tool: None }
     }
 
-    /// Runs `tool` after the provider's upgrade of the control plane, which begins at `start_delay` and keeps to the
-    /// tool's maintenance window.
+    /// Creates a tool that runs `tool` after the provider has upgraded the control plane. The control-plane upgrade
+    /// begins at `start_delay` and respects the maintenance window of `tool`.
     pub(crate) fn after_control_plane_upgrade(
         provider: ManagedProvider,
         start_delay: Span,
@@ -60,22 +60,24 @@ impl WorkersOnlyTool {
     ) -> WorkersOnlyTool {
         let plan =
             Plan { window: tool.maintenance_window(), ..Plan::of(start_delay, vec![provider.control_plane_stage()]) };
-        WorkersOnlyTool { relay: ActorSequence::new(Box::new(Run::new(plan))), waiting: Some(tool) }
+        WorkersOnlyTool { sequence: ActorSequence::new(Box::new(Run::new(plan))), pending_worker_tool: Some(tool) }
     }
 
     fn wrapped_tool(&self) -> &dyn Actor {
-        self.waiting.as_deref().unwrap_or(&*self.relay.actor)
+        self.pending_worker_tool.as_deref().unwrap_or(&*self.sequence.actor)
     }
 }
 
 impl Actor for WorkersOnlyTool {
     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
-        if self.waiting.is_some() {
-            let wait = self.relay.run_current_actor(seen, answers, orders);
-            let Some(tool) = self.waiting.take_if(|_| matches!(orders.ended, Some(Ok(())))) else { return wait };
-            self.relay.switch_to(tool, orders);
+        if self.pending_worker_tool.is_some() {
+            let wait = self.sequence.run_current_actor(seen, answers, orders);
+            let Some(tool) = self.pending_worker_tool.take_if(|_| matches!(orders.ended, Some(Ok(())))) else {
+                return wait;
+            };
+            self.sequence.switch_to(tool, orders);
         }
-        self.relay.run_current_actor(&Reported { workers_only: true, ..*seen }, answers, orders)
+        self.sequence.run_current_actor(&Reported { workers_only: true, ..*seen }, answers, orders)
     }
 
     fn api_rate(&self) -> (u32, u32) {
@@ -91,7 +93,7 @@ impl Actor for WorkersOnlyTool {
     }
 
     fn resumed(&self) -> Option<Box<dyn Actor>> {
-        let tool = self.relay.actor.resumed().filter(|_| self.waiting.is_none())?;
+        let tool = self.sequence.actor.resumed().filter(|_| self.pending_worker_tool.is_none())?;
         Some(Box::new(WorkersOnlyTool::new(tool)))
     }
 

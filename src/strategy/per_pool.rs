@@ -19,9 +19,9 @@ use crate::world::ids::PoolId;
 pub(crate) struct PerPoolUpgradeTool {
     pub(crate) strategy: &'static StrategyEntry,
     /// The settings that may differ between pools. The others apply to the whole cluster.
-    pub(crate) keys: &'static [&'static str],
+    pub(crate) per_pool_setting_keys: &'static [&'static str],
     family: CompatibleToolFamily,
-    engine: ToolImplementation,
+    implementation: ToolImplementation,
 }
 
 /// A family of upgrade tools. Tools in the same family can upgrade different node pools of one cluster.
@@ -33,17 +33,17 @@ enum CompatibleToolFamily {
     /// Karpenter, which can also be combined with tools from other families.
     Karpenter,
     /// A tool that can share a cluster only with Karpenter.
-    Alone,
+    Standalone,
 }
 
 #[derive(Clone, Copy, Debug)]
 enum ToolImplementation {
-    Stages(fn(&Values) -> Run),
+    StagedPlan(fn(&Values) -> Run),
     Kops(KopsReleaseBehavior),
 }
 
-const KOPS_POOL_KEYS: &[&str] = &["max_surge", "max_unavailable", "drain_and_terminate"];
-const EKS_POOL_KEYS: &[&str] = &[
+const KOPS_PER_POOL_SETTING_KEYS: &[&str] = &["max_surge", "max_unavailable", "drain_and_terminate"];
+const EKS_PER_POOL_SETTING_KEYS: &[&str] = &[
     "max_unavailable",
     "force",
     "eviction_limit",
@@ -52,7 +52,7 @@ const EKS_POOL_KEYS: &[&str] = &[
     "scale_in_delay",
     "node_timeout",
 ];
-const AKS_POOL_KEYS: &[&str] = &[
+const AKS_PER_POOL_SETTING_KEYS: &[&str] = &[
     "max_surge",
     "max_unavailable",
     "drain_timeout",
@@ -68,20 +68,25 @@ const fn plan_based_tool(
     build_run: fn(&Values) -> Run,
     per_pool_keys: &'static [&'static str],
 ) -> PerPoolUpgradeTool {
-    PerPoolUpgradeTool { strategy, keys: per_pool_keys, family, engine: ToolImplementation::Stages(build_run) }
+    PerPoolUpgradeTool {
+        strategy,
+        per_pool_setting_keys: per_pool_keys,
+        family,
+        implementation: ToolImplementation::StagedPlan(build_run),
+    }
 }
 
 const fn kops_tool(strategy: &'static StrategyEntry, release: KopsReleaseBehavior) -> PerPoolUpgradeTool {
     PerPoolUpgradeTool {
         strategy,
-        keys: KOPS_POOL_KEYS,
-        family: CompatibleToolFamily::Alone,
-        engine: ToolImplementation::Kops(release),
+        per_pool_setting_keys: KOPS_PER_POOL_SETTING_KEYS,
+        family: CompatibleToolFamily::Standalone,
+        implementation: ToolImplementation::Kops(release),
     }
 }
 
 /// Every strategy that a `[[node_pool]]` can configure.
-pub(crate) static POOL_TOOLS: &[PerPoolUpgradeTool] = &[
+pub(crate) static PER_POOL_UPGRADE_TOOLS: &[PerPoolUpgradeTool] = &[
     kops_tool(&kops::KOPS, KopsReleaseBehavior::CURRENT),
     kops_tool(&kops::KOPS_1_30, KopsReleaseBehavior::V1_30),
     kops_tool(&kops::KOPS_1_15, KopsReleaseBehavior::V1_15),
@@ -90,13 +95,13 @@ pub(crate) static POOL_TOOLS: &[PerPoolUpgradeTool] = &[
         &eks_managed::EKS_MANAGED,
         CompatibleToolFamily::Eks,
         |it| Run::new(eks_managed::build_upgrade_plan(it, true)),
-        EKS_POOL_KEYS,
+        EKS_PER_POOL_SETTING_KEYS,
     ),
     plan_based_tool(
         &eks_managed::EKS_MANAGED_MINIMAL,
         CompatibleToolFamily::Eks,
         |it| Run::new(eks_managed::build_upgrade_plan(it, false)),
-        EKS_POOL_KEYS,
+        EKS_PER_POOL_SETTING_KEYS,
     ),
     plan_based_tool(
         &eks_auto::EKS_AUTO,
@@ -132,7 +137,7 @@ pub(crate) static POOL_TOOLS: &[PerPoolUpgradeTool] = &[
         &aks::AKS_ROLLING,
         CompatibleToolFamily::Aks,
         |it| Run::new(aks::rolling_upgrade_plan(it)),
-        AKS_POOL_KEYS,
+        AKS_PER_POOL_SETTING_KEYS,
     ),
     plan_based_tool(
         &aks::AKS_BLUE_GREEN,
@@ -142,9 +147,9 @@ pub(crate) static POOL_TOOLS: &[PerPoolUpgradeTool] = &[
     ),
     plan_based_tool(
         &aks_auto_upgrade::AKS_AUTO_UPGRADE,
-        CompatibleToolFamily::Alone,
+        CompatibleToolFamily::Standalone,
         |it| Run::new(aks_auto_upgrade::build_upgrade_plan(it)),
-        AKS_POOL_KEYS,
+        AKS_PER_POOL_SETTING_KEYS,
     ),
     plan_based_tool(
         &karpenter_drift::KARPENTER_DRIFT,
@@ -160,31 +165,31 @@ pub(crate) static POOL_TOOLS: &[PerPoolUpgradeTool] = &[
     ),
     plan_based_tool(
         &cluster_api::CLUSTER_API,
-        CompatibleToolFamily::Alone,
+        CompatibleToolFamily::Standalone,
         |it| Run::new(cluster_api::build_upgrade_plan(it)),
         &["max_surge", "max_unavailable", "min_ready_seconds", "node_drain_timeout"],
     ),
     plan_based_tool(
         &gardener_mcm::GARDENER_MCM,
-        CompatibleToolFamily::Alone,
+        CompatibleToolFamily::Standalone,
         |it| Run::new(gardener_mcm::build_upgrade_plan(it)),
         &["max_surge", "max_unavailable", "machine_creation_timeout", "machine_drain_timeout", "max_evict_retries"],
     ),
     plan_based_tool(
         &kubeadm::KUBEADM,
-        CompatibleToolFamily::Alone,
+        CompatibleToolFamily::Standalone,
         |it| Run::new(kubeadm::build_upgrade_plan(it)),
         &["workers_at_once", "drain_timeout"],
     ),
     plan_based_tool(
         &kubeone::KUBEONE,
-        CompatibleToolFamily::Alone,
+        CompatibleToolFamily::Standalone,
         |it| Run::new(kubeone::build_upgrade_plan(it)),
         &["max_surge", "max_unavailable"],
     ),
     plan_based_tool(
         &openshift_mco::OPENSHIFT_MCO,
-        CompatibleToolFamily::Alone,
+        CompatibleToolFamily::Standalone,
         |it| Run::new(openshift_mco::build_upgrade_plan(it)),
         &["max_unavailable"],
     ),
@@ -201,7 +206,7 @@ pub(crate) struct PoolStrategy {
 impl PerPoolUpgradeTool {
     /// Looks up a tool by its strategy name.
     pub(crate) fn find(name: &str) -> Option<&'static PerPoolUpgradeTool> {
-        POOL_TOOLS.iter().find(|tool| tool.name() == name)
+        PER_POOL_UPGRADE_TOOLS.iter().find(|tool| tool.name() == name)
     }
 
     pub(crate) fn name(&self) -> &'static str {
@@ -211,20 +216,20 @@ impl PerPoolUpgradeTool {
     /// Whether `other` can upgrade a node pool of a cluster that has this strategy.
     pub(crate) fn can_combine_with(&self, other: &PerPoolUpgradeTool) -> bool {
         let is_related = other.family == CompatibleToolFamily::Karpenter
-            || other.family == self.family && self.family != CompatibleToolFamily::Alone;
-        self.name() == other.name() || is_related && matches!(self.engine, ToolImplementation::Stages(_))
+            || other.family == self.family && self.family != CompatibleToolFamily::Standalone;
+        self.name() == other.name() || is_related && matches!(self.implementation, ToolImplementation::StagedPlan(_))
     }
 
     /// Builds this strategy's upgrade tool with per-pool overrides. The strategy must
     /// [accept](PerPoolUpgradeTool::can_combine_with) the tool of each of `pools`.
     pub(crate) fn build_actor(&self, values: &Values, pools: &[PoolStrategy]) -> Box<dyn Actor> {
-        match self.engine {
+        match self.implementation {
             ToolImplementation::Kops(release) => {
                 kops::build_with_pool_overrides(values, release, pools.iter().map(|own| (own.pool, &own.values)))
             }
-            ToolImplementation::Stages(build) => {
-                let add = |run: Run, own: &PoolStrategy| match own.tool.engine {
-                    ToolImplementation::Stages(build) => run.with_pool_override(own.pool, &build(&own.values)),
+            ToolImplementation::StagedPlan(build) => {
+                let add = |run: Run, own: &PoolStrategy| match own.tool.implementation {
+                    ToolImplementation::StagedPlan(build) => run.with_pool_override(own.pool, &build(&own.values)),
                     ToolImplementation::Kops(_) => run,
                 };
                 Box::new(pools.iter().fold(build(values), add))
@@ -247,9 +252,9 @@ mod tests {
 
     #[test]
     fn per_pool_settings_exist_and_each_tool_builds_like_its_strategy() {
-        for tool in POOL_TOOLS {
+        for tool in PER_POOL_UPGRADE_TOOLS {
             let entry = tool.strategy.entry;
-            for key in tool.keys {
+            for key in tool.per_pool_setting_keys {
                 assert!(entry.settings.iter().any(|setting| setting.key == *key), "{}: {key}", entry.name);
             }
             let values = entry.defaults();

@@ -17,7 +17,7 @@ use crate::world::messages::fact::{StepPhase, Unit};
 use crate::world::messages::reported::{Reported, Sight};
 
 /// Delay before a drain that failed is started again. Estimate.
-const DRAIN_RETRY: Span = Span::secs(10);
+const DRAIN_RETRY_DELAY: Span = Span::secs(10);
 
 /// The controller that drains and terminates the nodes that zone rebalancing removes.
 #[derive(Clone, Debug)]
@@ -25,10 +25,10 @@ pub(crate) struct ZoneRebalancer {
     /// For each node pool, how long a node that zone rebalancing removes is drained before it is terminated.
     drain_limits: BTreeMap<PoolId, Span>,
     removals: BTreeMap<NodeId, NodeRemoval>,
-    numbers: OrderNumbers,
+    command_ids: OrderNumbers,
 }
 
-/// The removal of one node.
+/// A node that zone rebalancing is draining and terminating.
 #[derive(Clone, Debug)]
 struct NodeRemoval {
     /// When the node is terminated even if it still has pods.
@@ -38,17 +38,17 @@ struct NodeRemoval {
 
 #[derive(Clone, Debug)]
 enum RemovalState {
-    /// The drain starts at this time.
-    Due(Time),
+    /// The node's drain is scheduled to start at this time.
+    DrainScheduled(Time),
     Draining(Drain),
 }
 
 impl ZoneRebalancer {
     /// The name that precedes the zone rebalancer's messages in reports.
-    pub(crate) const NAME: &str = "zone rebalancing";
+    pub(crate) const DISPLAY_NAME: &str = "zone rebalancing";
 
     pub(crate) fn new(drain_limits: BTreeMap<PoolId, Span>) -> ZoneRebalancer {
-        ZoneRebalancer { drain_limits, removals: BTreeMap::new(), numbers: OrderNumbers::default() }
+        ZoneRebalancer { drain_limits, removals: BTreeMap::new(), command_ids: OrderNumbers::default() }
     }
 
     fn begin_node_removal(&mut self, node: NodeId, turn: &mut Turn<'_, '_>) {
@@ -60,7 +60,10 @@ impl ZoneRebalancer {
         if !limit.is_zero() {
             turn.give(Command::ExcludeFromBalancers(node));
         }
-        self.removals.insert(node, NodeRemoval { deadline: turn.now() + limit, state: RemovalState::Due(turn.now()) });
+        self.removals.insert(
+            node,
+            NodeRemoval { deadline: turn.now() + limit, state: RemovalState::DrainScheduled(turn.now()) },
+        );
     }
 }
 
@@ -77,7 +80,7 @@ impl NodeRemoval {
             }
             return true;
         }
-        if matches!(self.state, RemovalState::Due(at) if now >= at) {
+        if matches!(self.state, RemovalState::DrainScheduled(at) if now >= at) {
             if turn.seen.node(node).is_none() {
                 return true;
             }
@@ -85,14 +88,14 @@ impl NodeRemoval {
         }
         let RemovalState::Draining(drain) = &mut self.state else { return false };
         let Some(drained) = drain.step(turn) else { return false };
-        self.state = RemovalState::Due(now + DRAIN_RETRY);
+        self.state = RemovalState::DrainScheduled(now + DRAIN_RETRY_DELAY);
         drained.errors.is_empty()
     }
 
     fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
         turn.until(self.deadline);
         match &self.state {
-            RemovalState::Due(at) => turn.until(*at),
+            RemovalState::DrainScheduled(at) => turn.until(*at),
             RemovalState::Draining(drain) => drain.arm(turn),
         }
     }
@@ -100,9 +103,9 @@ impl NodeRemoval {
 
 impl Actor for ZoneRebalancer {
     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
-        let mut numbers = self.numbers;
+        let mut numbers = self.command_ids;
         let mut turn = Turn::new(seen, answers, orders, &mut numbers);
-        for node in seen.rebalanced {
+        for node in seen.rebalanced_out {
             if !self.removals.contains_key(node) {
                 self.begin_node_removal(*node, &mut turn);
             }
@@ -119,7 +122,7 @@ impl Actor for ZoneRebalancer {
         });
         turn.poll(Poll { phase: Time::ZERO, period: WATCHES }, Sight::Machines);
         let wait = turn.wait;
-        self.numbers = numbers;
+        self.command_ids = numbers;
         wait
     }
 

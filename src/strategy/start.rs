@@ -5,7 +5,7 @@ use super::turn::Turn;
 use crate::base::{Span, Time};
 use crate::config::{Kind, Setting};
 
-/// Upper limit of `start`. A long idle period before the upgrade costs nothing to simulate.
+/// Upper limit of the `start` setting, the delay before the upgrade begins. Idle time costs nothing to simulate.
 const MAX_START_DELAY: Span = Span::mins(365 * 24 * 60);
 
 /// The `start` setting, to include in a strategy's list of settings.
@@ -19,7 +19,7 @@ pub const START: Setting = Setting {
              steady state",
 };
 
-/// Returns true if the start time has not been reached yet, and then also registers a wake-up for it.
+/// Returns true, and registers a wake-up for the upgrade's start time, if that time has not been reached yet.
 pub fn waits_for(start: Span, turn: &mut Turn<'_, '_>) -> bool {
     let start = Time::ZERO + start;
     let waits = turn.now() < start;

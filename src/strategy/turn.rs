@@ -13,10 +13,10 @@ use crate::world::store::ApiError;
 /// Allocates IDs for the commands of an upgrade tool or controller, starting at 0.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct OrderNumbers {
-    next: u32,
+    next_id: u32,
     /// Number of shell commands run so far. Counted separately because it indexes the random samples of their startup
     /// times.
-    commands: u64,
+    shell_commands_run: u64,
 }
 
 /// The inputs and outputs of one call to an upgrade tool or controller (`Actor::act`).
@@ -27,8 +27,8 @@ pub struct Turn<'a, 'r> {
     pub orders: &'a mut Orders,
     /// The wake-up conditions collected so far in this call.
     pub wait: Wait,
-    answers: &'a [Answer],
-    numbers: &'a mut OrderNumbers,
+    command_results: &'a [Answer],
+    command_ids: &'a mut OrderNumbers,
 }
 
 impl<'a, 'r> Turn<'a, 'r> {
@@ -39,54 +39,66 @@ impl<'a, 'r> Turn<'a, 'r> {
         orders: &'a mut Orders,
         numbers: &'a mut OrderNumbers,
     ) -> Turn<'a, 'r> {
-        Turn { seen, orders, wait: Wait::default(), answers, numbers }
+        Turn { seen, orders, wait: Wait::default(), command_results: answers, command_ids: numbers }
     }
     /// Returns the current simulated time.
     pub fn now(&self) -> Time {
         self.seen.now
     }
-    /// Issues a command and returns its ID.
+    /// Issues a command to the cluster on behalf of the upgrade tool or controller, and returns the command's ID.
     pub fn give(&mut self, command: Command) -> u32 {
-        let number = self.numbers.next;
-        self.numbers.next += 1;
+        let number = self.command_ids.next_id;
+        self.command_ids.next_id += 1;
         self.orders.give(number, command);
         number
     }
     /// Samples the startup delay of the operator's next shell command from `time`.
     pub fn command_time(&mut self, time: Dist) -> Span {
-        let ordinal = self.numbers.commands;
-        self.numbers.commands += 1;
+        let ordinal = self.command_ids.shell_commands_run;
+        self.command_ids.shell_commands_run += 1;
         time.sample(&mut self.seen.draw(Purpose::CommandTime, Name::new("shell"), ordinal))
     }
     /// Returns the response to the command with ID `order`, if it arrived in this call.
     pub fn answer(&self, order: u32) -> Option<Result<(), ApiError>> {
-        self.answers.iter().find(|answer| answer.order == order).map(|answer| answer.result)
+        self.command_results.iter().find(|answer| answer.order == order).map(|answer| answer.result)
     }
     /// Whether this call has a response to any command with an ID in `from..=to`.
     pub fn answers_any(&self, from: u32, to: u32) -> bool {
-        self.answers.iter().any(|answer| (from..=to).contains(&answer.order))
+        self.command_results.iter().any(|answer| (from..=to).contains(&answer.order))
     }
-    /// Returns the command's ID if this call's only response is an eviction blocked by a PodDisruptionBudget (429).
-    pub(super) fn sole_blocked_eviction_id(&self) -> Option<u32> {
-        if let [Answer { order, result: Err(ApiError::TooManyRequests) }] = self.answers { Some(*order) } else { None }
+    /// Returns the command's ID if the only response just received is an eviction blocked by a PodDisruptionBudget
+    /// (429).
+    pub(super) fn id_if_only_response_is_pdb_denial(&self) -> Option<u32> {
+        if let [Answer { order, result: Err(ApiError::TooManyRequests) }] = self.command_results {
+            Some(*order)
+        } else {
+            None
+        }
     }
-    /// Runs `says` and returns the wake-up conditions and reasons that it registers as a separate `Part`, leaving those
-    /// registered earlier in this call unchanged.
+    /// Runs the closure `says` and returns the wake-up conditions and reasons for waiting that it registers, as one
+    /// subtask's `Part`. Conditions and reasons registered earlier are unchanged.
     pub fn apart(&mut self, says: impl FnOnce(&mut Self)) -> Part {
         let (wait, blocked) = (std::mem::take(&mut self.wait), std::mem::take(&mut self.orders.blocked));
         says(self);
         let wait = std::mem::replace(&mut self.wait, wait);
         Part::new(wait, std::mem::replace(&mut self.orders.blocked, blocked))
     }
-    /// Runs `act` as if the upgrade had another goal.
-    pub(super) fn with_upgrade_goal<R>(&mut self, goal: Goal, act: impl FnOnce(&mut Turn<'_, '_>) -> R) -> R {
+    /// Runs `action` with `goal` in place of the upgrade's target versions.
+    pub(super) fn with_upgrade_goal<R>(&mut self, goal: Goal, action: impl FnOnce(&mut Turn<'_, '_>) -> R) -> R {
         let (seen, wait) = (&Reported { goal, ..*self.seen }, std::mem::take(&mut self.wait));
-        let mut turn = Turn { seen, orders: self.orders, wait, answers: self.answers, numbers: self.numbers };
-        let result = act(&mut turn);
+        let mut turn = Turn {
+            seen,
+            orders: self.orders,
+            wait,
+            command_results: self.command_results,
+            command_ids: self.command_ids,
+        };
+        let result = action(&mut turn);
         self.wait = turn.wait;
         result
     }
-    /// Registers the cached wake-up conditions and reasons in `part`, none of which may have fired yet.
+    /// Registers a subtask's cached wake-up conditions and reasons for waiting. None of the conditions may have fired
+    /// yet.
     #[inline]
     pub fn part(&mut self, part: &Part) {
         self.until(part.alarm().unwrap_or(Time::NEVER));

@@ -36,7 +36,7 @@ impl Wait {
     pub fn for_answers() -> Wait {
         Wait::default()
     }
-    /// Waits until `alarm`, or until a response arrives.
+    /// Creates a wait that ends at the time `alarm`, or earlier if a response to a command arrives.
     pub fn until(alarm: Time) -> Wait {
         Wait { alarm: Some(alarm), ..Wait::default() }
     }
@@ -44,7 +44,7 @@ impl Wait {
     pub fn looks(&self) -> impl Iterator<Item = (Poll, Sight)> {
         self.polls.iter().copied().chain(self.parts.iter().flat_map(Part::looks))
     }
-    /// Whether a cluster change can end this wait, as opposed to only a response or the alarm.
+    /// Whether a change in the cluster can end this wait, rather than only a command response or the wake-up time.
     pub fn polls_anything(&self) -> bool {
         !self.polls.is_empty() || !self.parts.is_empty()
     }
@@ -93,15 +93,15 @@ pub enum NotYet {
     Pause,
     /// The maintenance window is closed.
     WindowClosed {
-        /// When the window next opens.
+        /// When the maintenance window next opens.
         opens: Time,
     },
-    /// All the reasons of one subtask, such as a drain.
+    /// All of one subtask's reasons for waiting, for example those of a node drain.
     Several(Part),
 }
 
 impl NotYet {
-    /// Iterates over the individual reasons, flattening `Several`.
+    /// Iterates over the individual reasons for waiting, flattening `Several`.
     pub fn each(&self) -> impl Iterator<Item = &NotYet> {
         match self {
             NotYet::Several(part) => part.blocked().iter(),
@@ -138,31 +138,32 @@ pub struct Part(Arc<WakeupSet>);
 /// whether a change affects them.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct WakeupSet {
-    alarm: Option<Time>,
+    wake_at: Option<Time>,
     /// Polls that wait for a particular pod to disappear.
-    ends: Vec<(PodId, Poll)>,
+    pod_deletion_polls: Vec<(PodId, Poll)>,
     /// Bloom-style filter over the pods in `ends`. It quickly rules out most deleted pods, which belong to other
     /// subtasks.
-    sieve: [u64; POD_FILTER_WORDS],
-    /// All other polls, without duplicates.
-    others: Vec<(Poll, Sight)>,
-    blocked: Vec<NotYet>,
+    pod_bloom_filter: [u64; POD_BLOOM_FILTER_U64_WORDS],
+    /// The polling loops that wait for anything other than a pod's deletion, without duplicates.
+    other_polls: Vec<(Poll, Sight)>,
+    wait_reasons: Vec<NotYet>,
 }
 
-/// Size of the pod filter in 64-bit words. One node's pods set about a tenth of its bits.
-const POD_FILTER_WORDS: usize = 8;
+/// Size of the Bloom-style filter of awaited pod deletions, in 64-bit words. One node's pods set about a tenth of its
+/// bits.
+const POD_BLOOM_FILTER_U64_WORDS: usize = 8;
 
-/// Returns a pod's word index and bit mask in the pod filter.
+/// Returns a pod's word index and bit mask in the Bloom-style filter of awaited pod deletions.
 fn pod_filter_word_and_mask(pod: PodId) -> (usize, u64) {
-    ((pod.0 / u64::BITS) as usize % POD_FILTER_WORDS, 1 << (pod.0 % u64::BITS))
+    ((pod.0 / u64::BITS) as usize % POD_BLOOM_FILTER_U64_WORDS, 1 << (pod.0 % u64::BITS))
 }
 
 impl WakeupSet {
     /// Creates an empty set of wake-up conditions with capacity for `pod_count` pods.
     pub(super) fn with_capacity(pod_count: usize) -> WakeupSet {
         WakeupSet {
-            ends: Vec::with_capacity(pod_count),
-            blocked: Vec::with_capacity(pod_count),
+            pod_deletion_polls: Vec::with_capacity(pod_count),
+            wait_reasons: Vec::with_capacity(pod_count),
             ..WakeupSet::default()
         }
     }
@@ -170,8 +171,8 @@ impl WakeupSet {
     /// Wakes the upgrade tool or controller no later than `at`. [`Time::NEVER`] has no effect.
     #[inline]
     pub(super) fn wake_no_later_than(&mut self, at: Time) {
-        if at < self.alarm.unwrap_or(Time::NEVER) {
-            self.alarm = Some(at);
+        if at < self.wake_at.unwrap_or(Time::NEVER) {
+            self.wake_at = Some(at);
         }
     }
 
@@ -182,24 +183,23 @@ impl WakeupSet {
         match watched_changes {
             Sight::End(pod) => {
                 let (word, bit) = pod_filter_word_and_mask(pod);
-                self.sieve[word] |= bit;
-                self.ends.push((pod, poll));
+                self.pod_bloom_filter[word] |= bit;
+                self.pod_deletion_polls.push((pod, poll));
             }
             Sight::Machines | Sight::Anything | Sight::ControlPlane => {
-                if !self.others.contains(&(poll, watched_changes)) {
-                    self.others.push((poll, watched_changes));
+                if !self.other_polls.contains(&(poll, watched_changes)) {
+                    self.other_polls.push((poll, watched_changes));
                 }
             }
         }
     }
 
-    /// Records a reason for waiting.
     #[inline(always)]
     pub(super) fn add_wait_reason(&mut self, reason: NotYet) {
-        self.blocked.push(reason);
+        self.wait_reasons.push(reason);
     }
 
-    pub(super) fn into_shared(self) -> Part {
+    pub(super) fn into_subtask_wakeups(self) -> Part {
         Part(Arc::new(self))
     }
 }
@@ -207,39 +207,39 @@ impl WakeupSet {
 impl Part {
     /// Creates a `Part` from wake-up conditions and the reasons for waiting.
     pub fn new(wait: Wait, blocked: Vec<NotYet>) -> Part {
-        let mut held = WakeupSet { alarm: wait.alarm, blocked, ..WakeupSet::default() };
+        let mut held = WakeupSet { wake_at: wait.alarm, wait_reasons: blocked, ..WakeupSet::default() };
         wait.looks().for_each(|(poll, sight)| held.wake_on_change(poll, sight));
-        held.into_shared()
+        held.into_subtask_wakeups()
     }
 
     /// Quick check whether `changes` can affect this subtask. May return false positives.
     #[inline]
     fn may_be_affected_by(&self, changes: &Changes) -> bool {
-        let passes = |(word, bit): (usize, u64)| self.0.sieve[word] & bit != 0;
+        let passes = |(word, bit): (usize, u64)| self.0.pod_bloom_filter[word] & bit != 0;
         changes.api
-            || !self.0.others.is_empty()
+            || !self.0.other_polls.is_empty()
             || changes.ended.iter().any(|pod| passes(pod_filter_word_and_mask(*pod)))
     }
 
     /// Returns the time at which the subtask must run even if nothing has changed.
     pub fn alarm(&self) -> Option<Time> {
-        self.0.alarm
+        self.0.wake_at
     }
 
     /// Returns the reasons why the subtask is waiting.
     pub fn blocked(&self) -> &[NotYet] {
-        &self.0.blocked
+        &self.0.wait_reasons
     }
 
     /// Returns the subtask's polling loops, each with the state that it watches.
     pub fn looks(&self) -> impl Iterator<Item = (Poll, Sight)> {
-        let ends = self.0.ends.iter().map(|(pod, poll)| (*poll, Sight::End(*pod)));
-        ends.chain(self.0.others.iter().copied())
+        let ends = self.0.pod_deletion_polls.iter().map(|(pod, poll)| (*poll, Sight::End(*pod)));
+        ends.chain(self.0.other_polls.iter().copied())
     }
 
     /// Whether any polling loop watches every kind of change (`Sight::Anything`).
     pub fn looks_at_anything(&self) -> bool {
-        self.0.others.iter().any(|(_, sight)| *sight == Sight::Anything)
+        self.0.other_polls.iter().any(|(_, sight)| *sight == Sight::Anything)
     }
 
     /// Returns the earliest tick at or after `from` of any polling loop that `changes` affect.
@@ -247,13 +247,14 @@ impl Part {
         if changes.api {
             return self.looks().map(|(poll, _)| poll.from(from)).min();
         }
-        let others = self.0.others.iter().filter(|(_, sight)| changes.concern(*sight)).map(|(poll, _)| poll.from(from));
+        let others =
+            self.0.other_polls.iter().filter(|(_, sight)| changes.concern(*sight)).map(|(poll, _)| poll.from(from));
         others.chain(changes.ended.iter().filter_map(|pod| self.next_deletion_poll(*pod, from))).min()
     }
 
     /// Returns the earliest tick at or after `from` of any poll that waits for `pod` to disappear.
     fn next_deletion_poll(&self, pod: PodId, from: Time) -> Option<Time> {
-        self.0.ends.iter().filter(|(other, _)| *other == pod).map(|(_, poll)| poll.from(from)).min()
+        self.0.pod_deletion_polls.iter().filter(|(other, _)| *other == pod).map(|(_, poll)| poll.from(from)).min()
     }
 }
 

@@ -7,7 +7,7 @@ use crate::base::{Span, Time};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bucket {
     /// Time to refill one token. Zero means no limit.
-    refill: Span,
+    refill_interval: Span,
     /// Capacity of the bucket, in tokens.
     burst: u32,
     /// When the bucket will be full again.
@@ -18,18 +18,18 @@ impl Bucket {
     /// Creates a full bucket of `burst` tokens that refills at `qps` tokens per second. A `qps` of 0 means no limit.
     pub const fn new(qps: u32, burst: u32) -> Bucket {
         let refill = if qps == 0 { Span::ZERO } else { Span::nanos(1_000_000_000 / qps as u64) };
-        Bucket { refill, burst, full_at: Time::ZERO }
+        Bucket { refill_interval: refill, burst, full_at: Time::ZERO }
     }
 
     /// Creates a full bucket of `burst` tokens that regains one token every `refill`. A zero `refill` means no limit.
     pub const fn every(refill: Span, burst: u32) -> Bucket {
-        Bucket { refill, burst, full_at: Time::ZERO }
+        Bucket { refill_interval: refill, burst, full_at: Time::ZERO }
     }
 
     /// Reserves `tokens` and returns the time at which they are available, which is `now` or later.
     pub fn take(&mut self, tokens: u32, now: Time) -> Time {
-        let cost = self.refill * u64::from(tokens);
-        let room = self.refill * u64::from(self.burst);
+        let cost = self.refill_interval * u64::from(tokens);
+        let room = self.refill_interval * u64::from(self.burst);
         self.full_at = self.full_at.max(now) + cost;
         now.max(self.full_at - room.min(self.full_at.since(Time::ZERO)))
     }

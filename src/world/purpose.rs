@@ -76,7 +76,7 @@ purposes! {
     Arrivals,
     /// Outcomes of client requests.
     Outcomes,
-    /// Requests in flight when a connection is cut.
+    /// How long a terminating pod takes to finish its in-flight requests.
     InFlight,
     /// Service time of a request.
     ServiceTime,

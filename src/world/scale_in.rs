@@ -39,7 +39,7 @@ mod tests {
     use crate::world::ids::ZoneId;
 
     /// Builds one node group from (zone, minor version) pairs, in launch order.
-    fn node_group(machines: &[(u32, u16)]) -> IdVec<NodeId, Instance> {
+    fn node_group(zones_and_minors: &[(u32, u16)]) -> IdVec<NodeId, Instance> {
         let instance = |(slot, (zone, minor)): (usize, &(u32, u16))| Instance {
             pool: Some(PoolId(0)),
             master: None,
@@ -50,35 +50,35 @@ mod tests {
             running: true,
             label: String::new(),
         };
-        machines.iter().enumerate().map(instance).collect()
+        zones_and_minors.iter().enumerate().map(instance).collect()
     }
 
-    fn terminated_ids(machines: &[(u32, u16)], policy: ScaleIn, count: usize) -> Vec<u32> {
-        leavers(&node_group(machines), PoolId(0), policy, count).iter().map(|node| node.0).collect()
+    fn terminated_node_ids(zones_and_minors: &[(u32, u16)], policy: ScaleIn, count: usize) -> Vec<u32> {
+        leavers(&node_group(zones_and_minors), PoolId(0), policy, count).iter().map(|node| node.0).collect()
     }
 
     #[test]
     fn scale_in_starts_in_the_zone_with_the_most_instances() {
         let machines = [(0, 31), (1, 31), (1, 31), (2, 31)];
-        assert_eq!(terminated_ids(&machines, ScaleIn::Newest, 1), [2]);
-        assert_eq!(terminated_ids(&machines, ScaleIn::Oldest, 1), [1]);
+        assert_eq!(terminated_node_ids(&machines, ScaleIn::Newest, 1), [2]);
+        assert_eq!(terminated_node_ids(&machines, ScaleIn::Oldest, 1), [1]);
     }
 
     #[test]
     fn scale_in_prefers_the_oldest_template_over_the_oldest_instance() {
         let machines = [(0, 31), (0, 30), (0, 31)];
-        assert_eq!(terminated_ids(&machines, ScaleIn::OldestTemplate, 2), [1, 0]);
-        assert_eq!(terminated_ids(&machines, ScaleIn::Oldest, 2), [0, 1]);
-        assert_eq!(terminated_ids(&machines, ScaleIn::Newest, 2), [2, 1]);
+        assert_eq!(terminated_node_ids(&machines, ScaleIn::OldestTemplate, 2), [1, 0]);
+        assert_eq!(terminated_node_ids(&machines, ScaleIn::Oldest, 2), [0, 1]);
+        assert_eq!(terminated_node_ids(&machines, ScaleIn::Newest, 2), [2, 1]);
     }
 
     #[test]
     fn a_node_group_shrinks_evenly_and_never_below_zero() {
         let machines = [(0, 31), (1, 31), (2, 31), (0, 31), (1, 31), (2, 31)];
         let mut zones: Vec<u32> =
-            terminated_ids(&machines, ScaleIn::Oldest, 3).iter().map(|at| machines[*at as usize].0).collect();
+            terminated_node_ids(&machines, ScaleIn::Oldest, 3).iter().map(|at| machines[*at as usize].0).collect();
         zones.sort_unstable();
         assert_eq!(zones, [0, 1, 2]);
-        assert_eq!(terminated_ids(&machines, ScaleIn::Oldest, 9).len(), 6);
+        assert_eq!(terminated_node_ids(&machines, ScaleIn::Oldest, 9).len(), 6);
     }
 }

@@ -15,20 +15,20 @@ use crate::world::tables::serving::ServingTable;
 use crate::world::tables::targets::Targets;
 use crate::world::tables::watch::Watches;
 
-/// Owns everything that a `Ctx` borrows.
+/// A test cluster without components, which owns the shared state that a simulation step's `Ctx` borrows.
 pub(crate) struct FakeCluster {
     pub(crate) now: Time,
     pub(crate) spec: Spec,
-    pub(crate) draws: Draws,
+    pub(crate) random_source: Draws,
     pub(crate) store: Store,
     pub(crate) watches: Watches,
     pub(crate) net: Network,
     pub(crate) serving: ServingTable,
-    pub(crate) pulses: Pulses,
-    pub(crate) rules: Rules,
+    pub(crate) node_heartbeats: Pulses,
+    pub(crate) proxy_rules: Rules,
     pub(crate) runtimes: Runtimes,
     pub(crate) targets: Targets,
-    pub(crate) out: Effects,
+    pub(crate) effects: Effects,
 }
 
 impl FakeCluster {
@@ -36,16 +36,16 @@ impl FakeCluster {
     pub(crate) fn new(spec: Spec, seed: u64) -> FakeCluster {
         FakeCluster {
             now: Time::ZERO,
-            draws: Draws::new(seed, Purpose::COUNT),
+            random_source: Draws::new(seed, Purpose::COUNT),
             store: Store::new(&spec),
             watches: Watches::default(),
             net: Network::default(),
             serving: ServingTable::default(),
-            pulses: Pulses::default(),
-            rules: Rules::default(),
+            node_heartbeats: Pulses::default(),
+            proxy_rules: Rules::default(),
             runtimes: Runtimes::default(),
             targets: Targets::new(spec.apps.len()),
-            out: Effects::default(),
+            effects: Effects::default(),
             spec,
         }
     }
@@ -54,23 +54,23 @@ impl FakeCluster {
         Ctx {
             now: self.now,
             spec: &self.spec,
-            draws: &self.draws,
+            draws: &self.random_source,
             store: &self.store,
             watches: &self.watches,
             net: &self.net,
             serving: &self.serving,
-            pulses: &self.pulses,
-            rules: &self.rules,
+            pulses: &self.node_heartbeats,
+            rules: &self.proxy_rules,
             runtimes: &self.runtimes,
             targets: &self.targets,
-            out: &mut self.out,
+            out: &mut self.effects,
         }
     }
 }
 
-/// A fixed duration in milliseconds.
-pub(crate) const fn fixed_ms(n: u64) -> Dist {
-    Dist::Fixed(Span::millis(n))
+/// Returns a distribution that always yields the given number of milliseconds.
+pub(crate) const fn fixed_ms(millis: u64) -> Dist {
+    Dist::Fixed(Span::millis(millis))
 }
 
 /// Three control-plane nodes, three workers, one client node and a three-pod workload `web`, with short fixed timings.
@@ -108,7 +108,7 @@ pub(crate) fn small_spec() -> Spec {
 }
 
 /// Node group settings: a failed launch is first retried after 30 s; no health checks and no zone rebalancing.
-const NODE_GROUP: NodeGroupSpec = NodeGroupSpec {
+const TEST_NODE_GROUP_SPEC: NodeGroupSpec = NodeGroupSpec {
     zone_fallback: true,
     zone_capacity: None,
     retry: (Span::secs(30), Span::mins(5)),
@@ -118,7 +118,7 @@ const NODE_GROUP: NodeGroupSpec = NodeGroupSpec {
     rebalance: false,
 };
 
-fn node_pool(name: &str, count: u32, upgrade: bool, machine: &MachineSpec) -> PoolSpec {
+fn node_pool(name: &str, count: u32, upgrade: bool, instance_spec: &MachineSpec) -> PoolSpec {
     PoolSpec {
         name: name.to_owned(),
         count,
@@ -129,8 +129,8 @@ fn node_pool(name: &str, count: u32, upgrade: bool, machine: &MachineSpec) -> Po
         upgrade,
         runs_apps: upgrade,
         in_load_balancer: upgrade,
-        machine: machine.clone(),
-        group: NODE_GROUP,
+        machine: instance_spec.clone(),
+        group: TEST_NODE_GROUP_SPEC,
         size: None,
     }
 }
@@ -229,7 +229,7 @@ fn test_timings() -> Timings {
     }
 }
 
-fn control_plane_spec(machine: MachineSpec) -> ControlPlaneSpec {
+fn control_plane_spec(instance_spec: MachineSpec) -> ControlPlaneSpec {
     ControlPlaneSpec {
         from: Version::new(1, 14, 10),
         to: Version::new(1, 15, 7),
@@ -287,7 +287,7 @@ fn control_plane_spec(machine: MachineSpec) -> ControlPlaneSpec {
             cache_sync: fixed_ms(2_000),
             restart: Some(fixed_ms(5_000)),
         },
-        machine,
-        group: NODE_GROUP,
+        machine: instance_spec,
+        group: TEST_NODE_GROUP_SPEC,
     }
 }

@@ -8,7 +8,7 @@ use crate::common;
 
 /// A command that is still running after this many polls (two minutes) counts as hung. Most input is rejected in
 /// milliseconds, but reading more workloads than the limit takes seconds on a busy machine.
-const POLLS_MAX: u32 = 24_000;
+const MAX_POLLS_FOR_EXIT: u32 = 24_000;
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A temporary directory for a scenario file and the command's output.
@@ -33,7 +33,7 @@ impl ScenarioDir {
 
     /// Runs `rollproof run` with `--out` in this directory.
     fn run(&self, scenario: &Path, extra_args: &[&str]) -> Output {
-        let mut command = rollproof();
+        let mut command = piped_rollproof_command();
         command.arg("run").arg(scenario).args(extra_args).arg("--out").arg(self.path("out"));
         output_with_timeout(command)
     }
@@ -56,7 +56,7 @@ fn unwrap_lines(output: &str) -> String {
     output.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-fn rollproof() -> Command {
+fn piped_rollproof_command() -> Command {
     let mut command = common::rollproof();
     command.current_dir(env!("CARGO_MANIFEST_DIR")).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     command
@@ -67,7 +67,7 @@ fn output_with_timeout(mut command: Command) -> Output {
     let mut child = command.spawn().expect("the command starts");
     let mut looks = 0;
     // The output is short, so the pipes cannot fill up before the command exits.
-    while child.try_wait().expect("it can be waited for").is_none() && looks < POLLS_MAX {
+    while child.try_wait().expect("it can be waited for").is_none() && looks < MAX_POLLS_FOR_EXIT {
         looks += 1;
         std::thread::sleep(POLL_INTERVAL);
     }
@@ -94,7 +94,7 @@ fn minimal_scenario(extra_toml: &str) -> String {
     )
 }
 
-const TEN_MISTAKES: &str = r#"schema = 1
+const SCENARIO_WITH_TEN_MISTAKES: &str = r#"schema = 1
 [cluster]
 version = { from = "1.14.10", to = "1.14" }
 [cluster.control_plane]
@@ -117,7 +117,7 @@ kind = "node-poweroff"
 #[test]
 fn all_errors_are_reported_at_once_with_location_caret_and_help() {
     let desk = ScenarioDir::new();
-    let said = desk.expect_rejected(&desk.write_scenario(TEN_MISTAKES), &[]);
+    let said = desk.expect_rejected(&desk.write_scenario(SCENARIO_WITH_TEN_MISTAKES), &[]);
     let places = ["3:36", "5:12", "6:1", "9:9", "11:12", "12:9", "13:14", "14:24", "14:45", "16:8", "18:8"];
     for place in places {
         assert!(said.contains(&format!("plan.toml:{place}: error[E")), "{place} in:\n{said}");
@@ -135,7 +135,8 @@ fn all_errors_are_reported_at_once_with_location_caret_and_help() {
 #[test]
 fn diagnostics_fit_into_80_columns() {
     let desk = ScenarioDir::new();
-    let said = desk.expect_rejected(&desk.write_scenario(TEN_MISTAKES), &["--set", "cluster.version.to=\"1.19.0\""]);
+    let said = desk
+        .expect_rejected(&desk.write_scenario(SCENARIO_WITH_TEN_MISTAKES), &["--set", "cluster.version.to=\"1.19.0\""]);
     for line in said.lines() {
         assert!(line.chars().count() <= 80, "{line}");
     }
@@ -320,23 +321,23 @@ fn run_exits_quietly_on_a_broken_pipe() {
 
 #[test]
 fn control_characters_and_markup_in_names_are_escaped_in_all_output() {
-    const HOSTILE: [&str; 4] = ["<script>", "\u{1b}[31m", "\u{202e}", "\u{2066}"];
+    const INJECTION_STRINGS: [&str; 4] = ["<script>", "\u{1b}[31m", "\u{202e}", "\u{2066}"];
     let desk = ScenarioDir::new();
     let about = minimal_scenario("[app.\"<script>\\u001b[31m\\u202e\"]\nreplicas = 1\n");
     let said = desk.expect_rejected(&desk.write_scenario(about), &[]);
-    assert!(HOSTILE[1..].iter().all(|hostile| !said.contains(hostile)), "{said:?}");
-    let name = format!("x{}.toml", HOSTILE.concat());
+    assert!(INJECTION_STRINGS[1..].iter().all(|hostile| !said.contains(hostile)), "{said:?}");
+    let name = format!("x{}.toml", INJECTION_STRINGS.concat());
     let path = desk.path(&name);
     std::fs::write(&path, minimal_scenario("traffic.all = { from = \"pool:workers\" }\n")).expect("it can be written");
     let ended = desk.run(&path, &["-o", "json"]);
     assert!(matches!(ended.status.code(), Some(0 | 1)), "{}", utf8_text(&ended.stderr));
     for written in [utf8_text(&ended.stdout), utf8_text(&ended.stderr)] {
-        assert!(HOSTILE[1..].iter().all(|hostile| !written.contains(hostile)), "{written:?}");
+        assert!(INJECTION_STRINGS[1..].iter().all(|hostile| !written.contains(hostile)), "{written:?}");
     }
     let mut found = 0;
     for file in files_below(&desk.path("out")) {
         let Ok(page) = std::fs::read_to_string(&file) else { continue };
-        assert!(HOSTILE[1..].iter().all(|hostile| !page.contains(hostile)), "{file:?}");
+        assert!(INJECTION_STRINGS[1..].iter().all(|hostile| !page.contains(hostile)), "{file:?}");
         let markup = file.extension().is_some_and(|end| end == "svg");
         assert!(!markup || !page.contains("<script>"), "{file:?}");
         found += 1;
@@ -362,8 +363,9 @@ fn shipped_scenarios_pass_check_and_their_resolved_form_runs_identically() {
         files_below(&folder).into_iter().filter(|path| path.extension().is_some_and(|end| end == "toml")).collect();
     assert!(all.len() >= 9);
     for path in all {
-        let check =
-            |more: &[&str]| rollproof().arg("check").arg(&path).args(more).output().expect("the command starts");
+        let check = |more: &[&str]| {
+            piped_rollproof_command().arg("check").arg(&path).args(more).output().expect("the command starts")
+        };
         let plain = check(&[]);
         assert_eq!(plain.status.code(), Some(0), "{path:?}: {}", utf8_text(&plain.stderr));
         let printed = check(&["--resolved"]);
@@ -374,7 +376,12 @@ fn shipped_scenarios_pass_check_and_their_resolved_form_runs_identically() {
         }
         let desk = ScenarioDir::new();
         let digest = |path: &Path| {
-            let ended = rollproof().args(["run", "-o", "json"]).arg(path).arg("--out").arg(desk.path("out")).output();
+            let ended = piped_rollproof_command()
+                .args(["run", "-o", "json"])
+                .arg(path)
+                .arg("--out")
+                .arg(desk.path("out"))
+                .output();
             let ended = ended.expect("the command starts");
             let result: serde_json::Value = serde_json::from_slice(&ended.stdout).expect("the result is JSON");
             result["digest"].as_str().expect("there is one").to_owned()

@@ -5,21 +5,20 @@ use std::process::{Command, Output, Stdio};
 
 use crate::common;
 
-fn rollproof(arguments: &[&str]) -> Command {
+fn rollproof_command(arguments: &[&str]) -> Command {
     let mut command = common::rollproof();
     command.args(arguments);
     command
 }
 
 fn run_rollproof(arguments: &[&str]) -> Output {
-    rollproof(arguments).output().expect("the command starts")
+    rollproof_command(arguments).output().expect("the command starts")
 }
 
 fn utf8_text(bytes: &[u8]) -> String {
     String::from_utf8(bytes.to_vec()).expect("output is UTF-8")
 }
 
-/// A minimal valid scenario.
 const MINIMAL_SCENARIO: &str = r#"
 schema = 1
 [cluster]
@@ -67,7 +66,7 @@ fn usage_error_exits_2_and_writes_only_to_stderr() {
         assert_eq!(ended.status.code(), Some(2), "{arguments:?}");
         assert!(ended.stdout.is_empty() && !ended.stderr.is_empty(), "{arguments:?}");
     }
-    let mut command = rollproof(&["run", "x.toml"]);
+    let mut command = rollproof_command(&["run", "x.toml"]);
     let ended = command.env("ROLLPROOF_SEED", "many").output().expect("the command starts");
     assert_eq!(ended.status.code(), Some(2), "the environment is read as the flag is");
 }
@@ -82,7 +81,7 @@ fn missing_scenario_exits_2_and_names_the_file() {
 
 /// Runs the command in `folder`, outside the repository. Returns the exit code, stdout and stderr.
 fn run_in(folder: &tempfile::TempDir, arguments: &[&str]) -> (Option<i32>, String, String) {
-    let ended = rollproof(arguments).current_dir(folder.path()).output().expect("the command starts");
+    let ended = rollproof_command(arguments).current_dir(folder.path()).output().expect("the command starts");
     (ended.status.code(), utf8_text(&ended.stdout), utf8_text(&ended.stderr))
 }
 
@@ -145,7 +144,7 @@ fn every_scenario_that_is_listed_can_be_shown_and_says_how_to_get_its_file() {
 
 /// Runs the command with `input` on stdin. Returns the exit code, stdout and stderr.
 fn run_with_stdin(folder: &tempfile::TempDir, arguments: &[&str], input: &[u8]) -> (Option<i32>, String, String) {
-    let mut command = rollproof(arguments);
+    let mut command = rollproof_command(arguments);
     command.current_dir(folder.path()).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().expect("the command starts");
     let mut stdin = child.stdin.take().expect("it is piped");
@@ -201,7 +200,8 @@ fn errors_in_stdin_are_reported_like_errors_in_a_file() {
 #[test]
 #[cfg(unix)]
 fn an_interrupt_ends_the_wait_for_standard_input() {
-    let mut child = rollproof(&["check", "-"]).stdin(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
+    let mut child =
+        rollproof_command(&["check", "-"]).stdin(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
     let mut input = child.stdin.take().expect("stdin is a pipe");
     // This is more than a pipe holds, so the write returns only once the command reads, with its handler installed.
     std::io::Write::write_all(&mut input, &vec![b'\n'; 256 << 10]).expect("the command reads its input");
@@ -286,7 +286,7 @@ fn check_show_list_and_schema_support_json_output() {
     for (arguments, key) in
         [(&["check", &plan][..], "scenario"), (&["show", "kops"], "manual"), (&["list"], "laws"), (&["schema"], "type")]
     {
-        let ended = rollproof(arguments).args(["-o", "json"]).output().expect("the command starts");
+        let ended = rollproof_command(arguments).args(["-o", "json"]).output().expect("the command starts");
         let said: serde_json::Value = serde_json::from_slice(&ended.stdout).expect("it is JSON");
         assert!(said.get(key).is_some(), "{arguments:?}: {said}");
     }
@@ -294,7 +294,7 @@ fn check_show_list_and_schema_support_json_output() {
 
 #[test]
 fn scenario_description_fits_80_columns() {
-    let mut command = rollproof(&["show", "book-ch18"]);
+    let mut command = rollproof_command(&["show", "book-ch18"]);
     let said = utf8_text(&command.current_dir(env!("CARGO_MANIFEST_DIR")).output().expect("the command starts").stdout);
     assert!(said.contains("Question: ") && said.contains("\n- Machines: "), "{said}");
     assert!(said.lines().all(|line| line.chars().count() <= 80), "{said}");
@@ -314,8 +314,11 @@ fn unwritable_output_folder_exits_5_and_is_named() {
 #[cfg(unix)]
 fn broken_pipe_exits_quietly() {
     for arguments in [&["list"][..], &["show", "kops"], &["--help"]] {
-        let mut child =
-            rollproof(arguments).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the command starts");
+        let mut child = rollproof_command(arguments)
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .expect("the command starts");
         // Close the pipe before or while the command writes to it.
         drop(child.stdout.take());
         let ended = child.wait_with_output().expect("it ends");
@@ -330,7 +333,7 @@ fn broken_pipe_exits_quietly() {
 #[cfg(target_os = "linux")]
 fn writing_stdout_to_a_full_disk_exits_5() {
     let full = std::fs::OpenOptions::new().write(true).open("/dev/full").expect("Linux has it");
-    let ended = rollproof(&["list"]).stdout(full).stderr(Stdio::piped()).output().expect("the command starts");
+    let ended = rollproof_command(&["list"]).stdout(full).stderr(Stdio::piped()).output().expect("the command starts");
     assert_eq!(ended.status.code(), Some(5));
     assert!(utf8_text(&ended.stderr).contains("<stdout>"), "{}", utf8_text(&ended.stderr));
 }
@@ -345,7 +348,7 @@ fn interrupted_run_exits_130_and_leaves_no_partial_output() {
         "app.web.traffic.u={ from = \"pool:workers\", rps = 100000, mode = \"per-request\" }",
     );
     let arguments = ["run", &plan, "-v", "--set", endless, "--set", "strategy.start=\"20h\"", "--out"];
-    let mut command = rollproof(&arguments);
+    let mut command = rollproof_command(&arguments);
     let command = command.arg(&out).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().expect("the command starts");
     let mut said = BufReader::new(child.stderr.take().expect("it is piped"));
@@ -420,7 +423,7 @@ fn fidelity_output_is_identical_across_runs_and_thread_counts() {
 
 #[test]
 fn the_version_names_the_release_and_the_model() {
-    let output = rollproof(&["--version"]).output().expect("the command runs");
+    let output = rollproof_command(&["--version"]).output().expect("the command runs");
     let expected = format!("rollproof {} (model {})\n", env!("CARGO_PKG_VERSION"), rollproof::sim::MODEL_VERSION);
     assert_eq!(utf8_text(&output.stdout), expected);
 }

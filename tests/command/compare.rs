@@ -1,4 +1,4 @@
-//! `rollproof compare`: grids, shared infrastructure, the ranking and the reports.
+//! Tests `rollproof compare`: variant grids, shared infrastructure, ranking and reports.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
@@ -17,7 +17,7 @@ use serde_json::Value;
 
 use crate::common;
 
-const CLUSTER: &str = r#"schema = 1
+const BASE_SCENARIO_TOML: &str = r#"schema = 1
 cluster.version = { from = "1.33.4", to = "1.34.1" }
 strategy.name = "eks-managed"
 node_pool = [
@@ -34,10 +34,11 @@ traffic.users = { from = "pool:clients", rps = 5 }
 "#;
 
 /// The fewest seeds that give a 95% confidence interval for a median.
-const SEEDS: u64 = 6;
+const SEED_COUNT: u64 = 6;
 
-fn base_scenario(more: &str) -> Scenario {
-    scenario::parse("shop.toml", &format!("{CLUSTER}{more}"), &[], None).unwrap_or_else(|refused| panic!("{refused}"))
+fn base_scenario(extra_toml: &str) -> Scenario {
+    scenario::parse("shop.toml", &format!("{BASE_SCENARIO_TOML}{extra_toml}"), &[], None)
+        .unwrap_or_else(|refused| panic!("{refused}"))
 }
 
 fn expand_grid(base: &Scenario, strategies: &[&str], vary: &[&str]) -> Result<(Grid, Vec<Scenario>), Refused> {
@@ -71,7 +72,7 @@ fn variant_names(comparison: &Comparison) -> Vec<&str> {
     comparison.rows.iter().map(|row| row.name.as_str()).collect()
 }
 
-/// The text report on one line.
+/// Renders the comparison's text report with all whitespace collapsed to single spaces.
 fn one_line_report(comparison: &Comparison) -> String {
     compare_text::render(comparison, false).split_whitespace().collect::<Vec<_>>().join(" ")
 }
@@ -90,13 +91,15 @@ fn a_grid_is_every_combination_and_equals_handwritten_scenarios() {
     assert_eq!(grid.cells[10].name, "large, eksctl, app.*.pre_stop=5s");
     assert_eq!(grid.cells[10].label, "large, eksctl, pre_stop=5s");
     let by_hand = ["node_pool.workers.count=6", "app.web.pdb={min_available=2}", "app.web.pre_stop=5s"];
-    let by_hand = scenario::parse("shop.toml", CLUSTER, &by_hand.map(str::to_owned), Some("eksctl")).unwrap();
+    let by_hand =
+        scenario::parse("shop.toml", BASE_SCENARIO_TOML, &by_hand.map(str::to_owned), Some("eksctl")).unwrap();
     assert_eq!(plans[10].hash, by_hand.hash);
 }
 
 #[test]
 fn variant_with_another_strategy_keeps_intermediate_minor_versions() {
-    let text = format!("{CLUSTER}[[variant]]\nname = 'k'\nstrategy = {{ name = 'karpenter-drift', budget = 2 }}\n");
+    let text =
+        format!("{BASE_SCENARIO_TOML}[[variant]]\nname = 'k'\nstrategy = {{ name = 'karpenter-drift', budget = 2 }}\n");
     let hops = ["cluster.version.from=1.32.1", "strategy.hops=each-minor"].map(str::to_owned);
     let (_, plans) = expand_grid(&scenario::parse("shop.toml", &text, &hops, None).unwrap(), &[], &[]).unwrap();
     assert_eq!((plans[0].strategy.name(), plans[0].strategy.goals.len()), ("karpenter-drift", 2));
@@ -120,7 +123,7 @@ fn invalid_grids_are_refused_with_all_of_their_problems() {
     );
     assert!(both.contains("variant `b`: unknown key `replicsa`"), "{both}");
     assert!(grid_error(tables, &["kops", "kubeadm"], &[]).contains("variant `a` selects a strategy"));
-    let twice = format!("{CLUSTER}[[variant]]\nname = 'a'\n[[variant]]\nname = 'a'\nstrategy = 'kosp'\n");
+    let twice = format!("{BASE_SCENARIO_TOML}[[variant]]\nname = 'a'\n[[variant]]\nname = 'a'\nstrategy = 'kosp'\n");
     let twice = scenario::parse("shop.toml", &twice, &[], None).map(drop).unwrap_err().to_string();
     assert!(twice.contains("duplicate variant name `a`") && twice.contains("did you mean `kops`?"), "{twice}");
 }
@@ -157,9 +160,12 @@ fn defaults_that_differ_and_ignored_settings_are_listed_but_varied_keys_are_not(
 #[test]
 fn a_variant_that_finishes_before_its_fault_does_not_win() {
     let fault = "[[fault]]\nkind = 'bad-image'\ntarget = 'workers'\nat = '35m'\nlasting = 'never'\n";
-    let found = run_comparison(fault, &[], &["strategy.start=1m,30m", "strategy.max_unavailable=4"], SEEDS);
+    let found = run_comparison(fault, &[], &["strategy.start=1m,30m", "strategy.max_unavailable=4"], SEED_COUNT);
     let [early, late] = &found.rows[..] else { panic!("two variants") };
-    assert_eq!((early.completed, early.faults_fired, late.completed, late.faults_fired), (SEEDS, 0, 0, SEEDS));
+    assert_eq!(
+        (early.completed, early.faults_fired, late.completed, late.faults_fired),
+        (SEED_COUNT, 0, 0, SEED_COUNT)
+    );
     assert_eq!((&found.winner, found.no_winner), (&None, Some(NoWinner::FaultMissed)));
     assert!(
         one_line_report(&found).contains("A fault did not fire during the upgrade in start=1m"),
@@ -185,16 +191,16 @@ fn an_upgrade_that_never_completes_has_no_duration_and_does_not_win() {
 
 #[test]
 fn a_strategy_that_changes_no_version_does_not_beat_an_upgrade() {
-    let found = run_comparison("", &["none", "eks-managed"], &[], SEEDS);
+    let found = run_comparison("", &["none", "eks-managed"], &[], SEED_COUNT);
     assert_eq!((variant_names(&found), found.winner.as_deref()), (vec!["eks-managed", "none"], Some("eks-managed")));
 }
 
 #[test]
-fn a_later_criterion_decides_if_an_earlier_one_is_not_significant() {
+fn a_later_ranking_criterion_decides_if_an_earlier_one_is_not_significant() {
     // After correcting for three pairwise tests, six failures in six seeds are not significant, but the difference in
     // time at risk of dropping requests is.
-    let found = run_comparison("", &[], &["app.web.pre_stop=0s,10s,25s"], SEEDS);
-    assert!(found.rows[2].refuted == SEEDS && found.pairs[1].p > 0.05, "{}", one_line_report(&found));
+    let found = run_comparison("", &[], &["app.web.pre_stop=0s,10s,25s"], SEED_COUNT);
+    assert!(found.rows[2].refuted == SEED_COUNT && found.pairs[1].p > 0.05, "{}", one_line_report(&found));
     assert_eq!(found.winner.as_deref(), Some("app.web.pre_stop=10s"), "{}", one_line_report(&found));
 }
 
@@ -238,7 +244,7 @@ fn for_all<S: Strategy>(cases: u32, values: S, test: impl Fn(S::Value)) {
 #[test]
 fn a_variant_compared_with_itself_is_a_tie() {
     for_all(8, any_variant(), |keys| {
-        let found = compare_variants([&keys, &keys].into_iter().enumerate(), SEEDS);
+        let found = compare_variants([&keys, &keys].into_iter().enumerate(), SEED_COUNT);
         let [tie] = &found.ties[..] else { panic!("{:?}", found.ties) };
         assert!(found.winner.is_none() && tie.ranked_by.is_none() && tie.differs.is_empty(), "{tie:?}");
         assert_eq!(found.differences, []);
@@ -310,12 +316,13 @@ fn variant_names_are_escaped_in_every_report() {
     assert!([html, markdown, csv, one_line_report(&found)].iter().all(|text| !text.contains('\u{1b}')));
 }
 
-/// Runs the command in `home` and returns the directory of its result.
-fn result_directory(home: &Path, words: &str, out: &str) -> PathBuf {
-    let words = words.split(' ').chain(["--out", out]);
-    let ran = common::rollproof().args(words).current_dir(home).output().expect("it starts");
+/// Runs the command in `working_dir` and returns the directory of its result.
+fn run_and_find_result_dir(working_dir: &Path, command_line: &str, output_dir: &str) -> PathBuf {
+    let command_line = command_line.split(' ').chain(["--out", output_dir]);
+    let ran = common::rollproof().args(command_line).current_dir(working_dir).output().expect("it starts");
     assert_eq!(ran.status.code(), Some(0), "{}", String::from_utf8_lossy(&ran.stderr));
-    let mut results = std::fs::read_dir(home.join(out).join("shop")).expect("it wrote a result").flatten();
+    let mut results =
+        std::fs::read_dir(working_dir.join(output_dir).join("shop")).expect("it wrote a result").flatten();
     results.next().expect("it wrote a result").path()
 }
 
@@ -323,15 +330,15 @@ fn result_directory(home: &Path, words: &str, out: &str) -> PathBuf {
 fn shards_and_threads_give_the_same_reports() {
     let home = tempfile::tempdir().unwrap();
     let home = home.path();
-    std::fs::write(home.join("shop.toml"), CLUSTER).unwrap();
+    std::fs::write(home.join("shop.toml"), BASE_SCENARIO_TOML).unwrap();
     // Only the compared `karpenter-drift` has a `budget` setting; the scenario file's strategy has none.
     let words = "compare shop.toml --set strategy.budget=50% --strategies eks-managed,karpenter-drift \
                  --vary app.*.pre_stop=0s,10s --seeds 3 --write html,markdown,csv-seeds";
-    let whole = result_directory(home, &format!("{words} --jobs 1"), "whole");
+    let whole = run_and_find_result_dir(home, &format!("{words} --jobs 1"), "whole");
     for shard in ["1/2", "2/2"] {
-        result_directory(home, &format!("{words} --jobs 3 --shard {shard}"), "shards");
+        run_and_find_result_dir(home, &format!("{words} --jobs 3 --shard {shard}"), "shards");
     }
-    let merged = result_directory(home, "merge shards --jobs 2", "merged");
+    let merged = run_and_find_result_dir(home, "merge shards --jobs 2", "merged");
     for file in ["result.json", "report.txt", "report.html", "summary.md", "seeds.csv", "heat-map.svg"] {
         assert_eq!(std::fs::read(whole.join(file)).unwrap(), std::fs::read(merged.join(file)).unwrap(), "{file}");
     }
@@ -349,9 +356,9 @@ fn with_one_fault_a_slower_variant_without_flaws_wins() {
     risk.proof.laws = Some(vec!["etcd-quorum"]);
     let vary = ["cluster.control_plane.replicas=3,5"];
     let winner = |found: &Comparison| found.winner.clone().unwrap_or_default();
-    assert_eq!(winner(&run_comparison("", &["kops"], &vary, SEEDS)), "kops, cluster.control_plane.replicas=3");
+    assert_eq!(winner(&run_comparison("", &["kops"], &vary, SEED_COUNT)), "kops, cluster.control_plane.replicas=3");
 
-    let found = run_comparison_with_risk("", &["kops"], &vary, SEEDS, Some(&risk));
+    let found = run_comparison_with_risk("", &["kops"], &vary, SEED_COUNT, Some(&risk));
     assert_eq!(winner(&found), "kops, cluster.control_plane.replicas=5");
     assert_eq!(found.lead.unwrap().figure, Figure::FlawChance);
     assert!(
@@ -363,7 +370,7 @@ fn with_one_fault_a_slower_variant_without_flaws_wins() {
     // No requested fault has a target, so nothing is known about the risk.
     risk.proof.kinds = ask::kinds(&["webhook-backend-down".to_owned()]).unwrap();
     assert_eq!(
-        run_comparison_with_risk("", &["kops"], &vary, SEEDS, Some(&risk)).no_winner,
+        run_comparison_with_risk("", &["kops"], &vary, SEED_COUNT, Some(&risk)).no_winner,
         Some(NoWinner::RiskNotMeasured)
     );
 }

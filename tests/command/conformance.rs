@@ -11,12 +11,12 @@ use serde_json::Value;
 use crate::common;
 
 /// The same upgrade as the recorded one: in place, with `kubectl drain --delete-emptydir-data`.
-const UPGRADE: &str = "--strategy kubeadm --set strategy.delete_emptydir_data=true";
+const RECORDED_UPGRADE_ARGS: &str = "--strategy kubeadm --set strategy.delete_emptydir_data=true";
 
-/// One line of `truth.jsonl`.
+/// The recorded outcome of one upgrade on a real control plane: one line of `truth.jsonl`.
 #[derive(Deserialize)]
 struct RecordedUpgrade {
-    /// Relative to the recording's folder.
+    /// The path of the cluster dump, relative to the recording's folder.
     dump: PathBuf,
     outcome: RecordedOutcome,
     /// Whether all recorded node orders had the same outcome.
@@ -43,7 +43,7 @@ fn disagreement_with_recording(case: &RecordedUpgrade) -> Option<String> {
 
     let output = common::rollproof()
         .args(["run", "dump.json", "--seed", "1", "--no-out", "--quiet", "-o", "json"])
-        .args(UPGRADE.split(' '))
+        .args(RECORDED_UPGRADE_ARGS.split(' '))
         .current_dir(folder.path())
         .output()
         .expect("rollproof starts");

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::common;
 
 /// A marker in every ConfigMap and environment value, for detecting leaks into the output.
-const MARKER: &str = "m4rker";
+const SECRET_LEAK_MARKER: &str = "m4rker";
 
 struct CommandOutput {
     code: Option<i32>,
@@ -24,7 +24,7 @@ impl CommandOutput {
     #[track_caller]
     fn assert_refused(&self, cause: &str) {
         assert_eq!((self.code, &*self.stdout), (Some(2), ""), "{}", self.stderr);
-        assert!(self.stderr.contains(cause) && !self.stderr.contains(MARKER), "{cause}: {}", self.stderr);
+        assert!(self.stderr.contains(cause) && !self.stderr.contains(SECRET_LEAK_MARKER), "{cause}: {}", self.stderr);
     }
 
     #[track_caller]
@@ -47,13 +47,13 @@ impl FakeClusterDir {
         sandbox.install_fake_program("kubectl");
         sandbox.append_to_file("cluster/api-resources.txt", include_str!("stand_in/api-resources.txt"));
         sandbox.append_to_file("cluster/version.out", r#"{"serverVersion": {"gitVersion": "v1.33.7-eks-1"}}"#);
-        sandbox.serve_objects("nodes", &["a", "b", "c"].map(node));
-        sandbox.serve_objects("deployments.apps", &["web", "stock"].map(deployment));
-        sandbox.serve_objects("services", &["web", "stock"].map(service));
-        sandbox.serve_objects("configmaps", &[config_map()]);
+        sandbox.serve_objects("nodes", &["a", "b", "c"].map(node_json));
+        sandbox.serve_objects("deployments.apps", &["web", "stock"].map(deployment_json));
+        sandbox.serve_objects("services", &["web", "stock"].map(service_json));
+        sandbox.serve_objects("configmaps", &[config_map_json()]);
         sandbox.serve_objects(
             "secrets",
-            &[kubernetes_object("v1", "Secret", "key", json!({ "data": { "key": MARKER } }))],
+            &[kubernetes_object("v1", "Secret", "key", json!({ "data": { "key": SECRET_LEAK_MARKER } }))],
         );
         sandbox
     }
@@ -123,7 +123,7 @@ fn kubernetes_object(api_version: &str, kind: &str, name: &str, mut body: Value)
     body
 }
 
-fn node(name: &str) -> Value {
+fn node_json(name: &str) -> Value {
     let status = json!({
         "allocatable": { "cpu": "4", "memory": "8Gi", "pods": "110" },
         "conditions": [{ "type": "Ready", "status": "True" }],
@@ -132,11 +132,11 @@ fn node(name: &str) -> Value {
     kubernetes_object("v1", "Node", name, json!({ "status": status }))
 }
 
-fn deployment(name: &str) -> Value {
+fn deployment_json(name: &str) -> Value {
     let container = json!({
         "name": name,
         "image": "nginx",
-        "env": [{ "name": "PASSWORD", "value": format!("{MARKER}-env") }],
+        "env": [{ "name": "PASSWORD", "value": format!("{SECRET_LEAK_MARKER}-env") }],
         "envFrom": [{ "configMapRef": { "name": "settings" } }],
         "readinessProbe": { "httpGet": { "path": "/", "port": 80 } },
     });
@@ -151,7 +151,7 @@ fn deployment(name: &str) -> Value {
     )
 }
 
-fn service(name: &str) -> Value {
+fn service_json(name: &str) -> Value {
     kubernetes_object(
         "v1",
         "Service",
@@ -160,8 +160,8 @@ fn service(name: &str) -> Value {
     )
 }
 
-fn config_map() -> Value {
-    let data = json!({ "STOCK_URL": format!("http://user:{MARKER}@stock:80/{MARKER}"), "TOKEN": MARKER });
+fn config_map_json() -> Value {
+    let data = json!({ "STOCK_URL": format!("http://user:{SECRET_LEAK_MARKER}@stock:80/{SECRET_LEAK_MARKER}"), "TOKEN": SECRET_LEAK_MARKER });
     kubernetes_object("v1", "ConfigMap", "settings", json!({ "data": data }))
 }
 
@@ -211,7 +211,7 @@ fn an_upgrade_to_the_version_of_the_control_plane_starts_from_that_of_the_nodes(
 #[test]
 fn files_are_added_to_the_cluster_and_the_rerun_command_names_both() {
     let sandbox = FakeClusterDir::new();
-    sandbox.append_to_file("work/cart.json", &deployment("cart").to_string());
+    sandbox.append_to_file("work/cart.json", &deployment_json("cart").to_string());
     let run = sandbox.run("run cart.json --context prod --no-out");
     assert!(run.stderr.contains("as 3 workloads"), "{}", run.stderr);
     assert!(run.stderr.contains("`rollproof import cart.json --context prod`"), "{}", run.stderr);
@@ -245,14 +245,14 @@ fn print_command_adds_the_custom_resources_of_a_context() {
 #[test]
 fn a_cluster_that_cannot_be_read_completely_exits_2_with_the_cause() {
     let refused = "The connection to the server 127.0.0.1:1 was refused";
-    let quoting = format!("Error from server (InternalError): cannot decode {MARKER}");
+    let quoting = format!("Error from server (InternalError): cannot decode {SECRET_LEAK_MARKER}");
     for (file, error, cause) in [
         ("version.err", "error: context \"prod\" does not exist", "kubectl config get-contexts"),
         ("version.err", refused, refused),
         ("api-resources.err", "error: You must be logged in to the server", "must be logged in"),
         ("errors/pods", refused, refused),
         ("errors/poddisruptionbudgets.policy", &quoting, "Error from server (InternalError)"),
-        ("errors/configmaps", &format!("unexpected EOF after {MARKER}"), "broke off"),
+        ("errors/configmaps", &format!("unexpected EOF after {SECRET_LEAK_MARKER}"), "broke off"),
         ("errors/services", "", "broke off"),
         ("objects/pods", "{\"kind\": ", "incomplete"),
     ] {
@@ -266,7 +266,7 @@ fn a_cluster_that_cannot_be_read_completely_exits_2_with_the_cause() {
 }
 
 #[test]
-fn a_denied_kind_is_reported_if_it_could_change_the_verdict() {
+fn a_forbidden_resource_kind_is_reported_if_it_could_change_the_verdict() {
     let sandbox = FakeClusterDir::new();
     let mut definitions = json!({});
     for (kind, field) in [("Database", "instances"), ("Record", "ttl"), ("Site", "domain")] {
@@ -324,7 +324,7 @@ fn render_runs_kustomize_or_kubectl_or_helm_without_enabling_anything() {
     sandbox.append_to_file("work/overlay/kustomization.yaml", "resources: [../base]\n");
     sandbox.append_to_file("work/-chart/Chart.yaml", "name: shop\n");
     for (subcommand, name) in [("build", "a"), ("kustomize", "b"), ("template", "c")] {
-        sandbox.append_to_file(&format!("cluster/{subcommand}.out"), &deployment(name).to_string());
+        sandbox.append_to_file(&format!("cluster/{subcommand}.out"), &deployment_json(name).to_string());
     }
     let run = sandbox.run("run overlay --render --no-out");
     assert!(run.stdout.contains("rollproof run overlay --render --seed 1"), "{}{}", run.stdout, run.stderr);
@@ -337,7 +337,10 @@ fn render_runs_kustomize_or_kubectl_or_helm_without_enabling_anything() {
     assert_eq!(sandbox.take_calls(), ["kustomize build ./overlay", "helm template --skip-tests ./-chart"]);
     assert!(scenario.contains("[app.a]") && scenario.contains("read -chart (rendered):1"), "{scenario}");
 
-    sandbox.append_to_file("cluster/build.err", &format!("Error: patch `value: {MARKER}`: must specify --enable-helm"));
+    sandbox.append_to_file(
+        "cluster/build.err",
+        &format!("Error: patch `value: {SECRET_LEAK_MARKER}`: must specify --enable-helm"),
+    );
     sandbox.run("run overlay --render").assert_refused("`kustomize build overlay` failed: the kustomization inflates");
 }
 
@@ -358,12 +361,15 @@ fn config_map_and_environment_values_reach_no_output() {
     ] {
         let CommandOutput { code, stdout, stderr } = sandbox.run(&format!("{line} --context prod --strategy kubeadm"));
         assert!(matches!(code, Some(0 | 1 | 3)), "{line}: {stderr}");
-        assert!(!stdout.contains(MARKER) && !stderr.contains(MARKER), "{line}: {stdout}{stderr}");
+        assert!(
+            !stdout.contains(SECRET_LEAK_MARKER) && !stderr.contains(SECRET_LEAK_MARKER),
+            "{line}: {stdout}{stderr}"
+        );
     }
     let files = files_under(&sandbox.path("work"));
     assert!(files.len() > 20, "{files:?}");
     for file in files {
-        assert!(!String::from_utf8_lossy(&fs::read(&file).unwrap()).contains(MARKER), "{}", file.display());
+        assert!(!String::from_utf8_lossy(&fs::read(&file).unwrap()).contains(SECRET_LEAK_MARKER), "{}", file.display());
     }
 }
 
@@ -372,7 +378,8 @@ fn errors_about_a_damaged_value_do_not_quote_it() {
     let sandbox = FakeClusterDir::new();
     let head = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: settings}\ndata:\n  TOKEN: ";
     for value in ["*M", "!M!x y", "\"M\\q\"", "\"M", "{{ M }}", "M: M: M", "[M", "@M", "M\n\tKEY: M", "{M: 1, M: 2"] {
-        fs::write(sandbox.path("work/settings.yaml"), format!("{head}{}\n", value.replace('M', MARKER))).unwrap();
+        fs::write(sandbox.path("work/settings.yaml"), format!("{head}{}\n", value.replace('M', SECRET_LEAK_MARKER)))
+            .unwrap();
         sandbox.run("run settings.yaml").assert_refused("settings.yaml:");
     }
 }

@@ -10,7 +10,7 @@ use rand_chacha::ChaCha8Rng;
 use crate::common;
 
 /// A workload that survives an upgrade on its own.
-const APP: &str = r#"apiVersion: apps/v1
+const SAFE_WORKLOAD_YAML: &str = r#"apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: web
@@ -69,18 +69,19 @@ const BLOCKING_PDB_JSON: &str = r#"{
 }
 "#;
 
-const SEEDS: u64 = 160;
+const SEED_COUNT: u64 = 160;
 
 struct CommandOutput {
     code: Option<i32>,
     /// Standard output followed by standard error.
-    text: String,
+    stdout_and_stderr: String,
 }
 
-fn rollproof(folder: &Path, words: &[&str]) -> CommandOutput {
-    let output = common::rollproof().args(words).current_dir(folder).stdin(Stdio::null()).output().expect("it starts");
+fn run_rollproof(folder: &Path, arguments: &[&str]) -> CommandOutput {
+    let output =
+        common::rollproof().args(arguments).current_dir(folder).stdin(Stdio::null()).output().expect("it starts");
     let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    CommandOutput { code: output.status.code(), text }
+    CommandOutput { code: output.status.code(), stdout_and_stderr: text }
 }
 
 fn temp_dir_with(files: &[(&str, &str)]) -> tempfile::TempDir {
@@ -91,8 +92,8 @@ fn temp_dir_with(files: &[(&str, &str)]) -> tempfile::TempDir {
     folder
 }
 
-fn run(files: &[(&str, &str)]) -> CommandOutput {
-    rollproof(temp_dir_with(files).path(), &["run", ".", "--no-out"])
+fn run_on_files(files: &[(&str, &str)]) -> CommandOutput {
+    run_rollproof(temp_dir_with(files).path(), &["run", ".", "--no-out"])
 }
 
 /// Corrupts the YAML of a PodDisruptionBudget at random, in a way that can be detected from the text alone.
@@ -123,42 +124,55 @@ fn corrupt_pdb_yaml(pdb: &str, rng: &mut ChaCha8Rng) -> String {
 
 #[test]
 fn a_failing_manifest_set_never_passes_after_detectable_corruption() {
-    assert_eq!(run(&[("app.yaml", APP)]).code, Some(0), "without the PodDisruptionBudget the upgrade is safe");
-    assert_eq!(run(&[("app.yaml", APP), ("pdb.yaml", BLOCKING_PDB)]).code, Some(1));
-    for seed in 0..SEEDS {
+    assert_eq!(
+        run_on_files(&[("app.yaml", SAFE_WORKLOAD_YAML)]).code,
+        Some(0),
+        "without the PodDisruptionBudget the upgrade is safe"
+    );
+    assert_eq!(run_on_files(&[("app.yaml", SAFE_WORKLOAD_YAML), ("pdb.yaml", BLOCKING_PDB)]).code, Some(1));
+    for seed in 0..SEED_COUNT {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let damaged = corrupt_pdb_yaml(if rng.random() { BLOCKING_PDB } else { BLOCKING_PDB_JSON }, &mut rng);
         let ended = match rng.random() {
-            true => run(&[("app.yaml", APP), ("damaged.yaml", &damaged)]),
-            false => run(&[("damaged.yaml", &format!("{APP}---\n{damaged}"))]),
+            true => run_on_files(&[("app.yaml", SAFE_WORKLOAD_YAML), ("damaged.yaml", &damaged)]),
+            false => run_on_files(&[("damaged.yaml", &format!("{SAFE_WORKLOAD_YAML}---\n{damaged}"))]),
         };
-        // A tab is harmless in JSON, and then the PodDisruptionBudget still refutes the upgrade.
-        let is_refused = ended.code == Some(2) && ended.text.contains("damaged.yaml:");
-        assert!(is_refused || ended.code == Some(1), "seed {seed}:\n{damaged}\n{}", ended.text);
+        // Most damage is rejected with exit code 2. A tab is harmless in JSON, so the PodDisruptionBudget then still
+        // refutes the upgrade (exit code 1).
+        let is_refused = ended.code == Some(2) && ended.stdout_and_stderr.contains("damaged.yaml:");
+        assert!(is_refused || ended.code == Some(1), "seed {seed}:\n{damaged}\n{}", ended.stdout_and_stderr);
     }
 }
 
 #[test]
 fn an_unapplied_patch_directory_does_not_change_the_verdict() {
-    let files = temp_dir_with(&[("app.yaml", &APP.replace("replicas: 3", "replicas: 1")), ("pdb.yaml", BLOCKING_PDB)]);
-    let advised = rollproof(files.path(), &["advise", ".", "--seeds", "1", "--patch", "fix"]);
-    assert!(files.path().join("fix/kustomization.yaml").exists(), "{}", advised.text);
-    let ended = rollproof(files.path(), &["run", ".", "--no-out"]);
-    assert!(ended.code == Some(1) && ended.text.contains("files skipped"), "{}", ended.text);
+    let files = temp_dir_with(&[
+        ("app.yaml", &SAFE_WORKLOAD_YAML.replace("replicas: 3", "replicas: 1")),
+        ("pdb.yaml", BLOCKING_PDB),
+    ]);
+    let advised = run_rollproof(files.path(), &["advise", ".", "--seeds", "1", "--patch", "fix"]);
+    assert!(files.path().join("fix/kustomization.yaml").exists(), "{}", advised.stdout_and_stderr);
+    let ended = run_rollproof(files.path(), &["run", ".", "--no-out"]);
+    assert!(ended.code == Some(1) && ended.stdout_and_stderr.contains("files skipped"), "{}", ended.stdout_and_stderr);
 }
 
 #[test]
 fn a_path_through_a_missing_directory_does_not_overwrite_a_file() {
     let mine = ["mine.toml", "kustomization.yaml", "plan.toml"];
-    let files = temp_dir_with(&[("app.yaml", APP), (mine[0], "mine"), (mine[1], "mine"), (mine[2], "mine")]);
+    let files =
+        temp_dir_with(&[("app.yaml", SAFE_WORKLOAD_YAML), (mine[0], "mine"), (mine[1], "mine"), (mine[2], "mine")]);
     for words in [
         &["init", "new/../mine.toml"][..],
         &["advise", "app.yaml", "--apply", "new/../mine.toml"],
         &["advise", "app.yaml", "--patch", "new/.."],
         &["lab", "start", "1", "new/.."],
     ] {
-        let ended = rollproof(files.path(), words);
-        assert!(ended.code == Some(2) && ended.text.contains("already exists"), "{words:?}: {}", ended.text);
+        let ended = run_rollproof(files.path(), words);
+        assert!(
+            ended.code == Some(2) && ended.stdout_and_stderr.contains("already exists"),
+            "{words:?}: {}",
+            ended.stdout_and_stderr
+        );
     }
     assert!(mine.iter().all(|name| fs::read(files.path().join(name)).is_ok_and(|bytes| bytes == b"mine")));
     assert!(!files.path().join("new").exists());
@@ -171,7 +185,7 @@ fn a_file_that_is_not_a_scenario_is_never_quoted() {
     fs::write(files.path().join("latin1.env"), b"PASSWORD=hunter2\xe4\n").expect("a writable directory");
     for file in ["prod.env", "a.tfvars", "latin1.env"] {
         for words in [&["run", file, "--no-out"][..], &["check", file, "-o", "json"]] {
-            let CommandOutput { code, text } = rollproof(files.path(), words);
+            let CommandOutput { code, stdout_and_stderr: text } = run_rollproof(files.path(), words);
             assert!(code == Some(2) && text.contains("not a scenario") && !text.contains("hunter2"), "{text}");
         }
     }
@@ -181,9 +195,9 @@ fn a_file_that_is_not_a_scenario_is_never_quoted() {
 #[cfg(unix)]
 fn control_characters_in_file_names_are_escaped_in_json_and_junit() {
     let name = "a\u{9b}\u{202e}\nb.yaml";
-    let files = temp_dir_with(&[(name, APP)]);
-    let json = rollproof(files.path(), &["import", name, "-o", "json"]).text;
-    assert_eq!(rollproof(files.path(), &["run", name, "--out", "out", "--write", "junit"]).code, Some(0));
+    let files = temp_dir_with(&[(name, SAFE_WORKLOAD_YAML)]);
+    let json = run_rollproof(files.path(), &["import", name, "-o", "json"]).stdout_and_stderr;
+    assert_eq!(run_rollproof(files.path(), &["run", name, "--out", "out", "--write", "junit"]).code, Some(0));
     let subdirectory = |path: &Path| {
         let entries = fs::read_dir(path).expect("a directory").map(|entry| entry.expect("an entry").path());
         entries.filter(|path| path.is_dir()).min().expect("a subdirectory")

@@ -29,9 +29,9 @@ rps = 20
 name = "kops-1.15"
 "#;
 
-/// Runs the command in `home`. Returns the exit code, stdout and stderr.
-fn rollproof(home: &Path, arguments: &[&str]) -> (Option<i32>, String, String) {
-    let ran = Command::new(env!("CARGO_BIN_EXE_rollproof")).args(arguments).current_dir(home).output();
+/// Runs the command in `working_dir`. Returns the exit code, stdout and stderr.
+fn run_rollproof(working_dir: &Path, arguments: &[&str]) -> (Option<i32>, String, String) {
+    let ran = Command::new(env!("CARGO_BIN_EXE_rollproof")).args(arguments).current_dir(working_dir).output();
     let ran = ran.expect("the command starts");
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     (ran.status.code(), text(&ran.stdout), text(&ran.stderr))
@@ -57,13 +57,13 @@ fn proof_outputs_are_valid_for_any_scenario_file_name() {
     for file in ["my_plan.toml", "Upgrade_1.31.toml", "Umzug \u{fc}ber Nacht.toml"] {
         let home = temp_dir_with(file, SINGLE_REPLICA);
         let (code, shown, said) =
-            rollproof(home.path(), &["prove", file, "--faults", "0", "--seeds", "5", "--out", "out"]);
+            run_rollproof(home.path(), &["prove", file, "--faults", "0", "--seeds", "5", "--out", "out"]);
         assert_eq!(code, Some(1), "{file}: {shown}{said}");
         let folder = result_folder(home.path());
         for (command, kept) in
             [("check", "scenario.toml"), ("check", "counterexample.toml"), ("verify", "certificate.json")]
         {
-            let (code, shown, said) = rollproof(&folder, &[command, kept]);
+            let (code, shown, said) = run_rollproof(&folder, &[command, kept]);
             assert_eq!(code, Some(0), "{file}: {command} {kept}: {shown}{said}");
         }
     }
@@ -72,7 +72,7 @@ fn proof_outputs_are_valid_for_any_scenario_file_name() {
 #[test]
 fn command_in_report_file_reproduces_the_run() {
     let home = temp_dir_with("plan.toml", SINGLE_REPLICA);
-    rollproof(home.path(), &["run", "plan.toml", "--set", "app.web.grace=45s", "--seed", "3", "--out", "out"]);
+    run_rollproof(home.path(), &["run", "plan.toml", "--set", "app.web.grace=45s", "--seed", "3", "--out", "out"]);
     let folder = result_folder(home.path());
     let digest = |folder: &Path| {
         let result: Json =
@@ -82,7 +82,7 @@ fn command_in_report_file_reproduces_the_run() {
     let report = fs::read_to_string(folder.join("report.txt")).expect("it is there");
     let again = report.lines().last().and_then(|line| line.strip_prefix("reproduce, in this folder: rollproof "));
     let words: Vec<&str> = again.expect("it ends in a command").split(' ').collect();
-    assert_eq!(rollproof(&folder, &[&words[..], &["--out", "out"]].concat()).0, Some(1));
+    assert_eq!(run_rollproof(&folder, &[&words[..], &["--out", "out"]].concat()).0, Some(1));
     assert_eq!(digest(&result_folder(&folder)), digest(&folder));
 }
 
@@ -100,7 +100,7 @@ fn failover_measurements(key: &str, load: f64) -> String {
 fn fidelity_reports_excluded_measurements_and_misspelt_keys() {
     let ask = |text: &str| {
         let home = temp_dir_with("own.jsonl", text);
-        rollproof(home.path(), &["fidelity", "--measured", "own.jsonl", "--seeds", "40", "--out", "out"])
+        run_rollproof(home.path(), &["fidelity", "--measured", "own.jsonl", "--seeds", "40", "--out", "out"])
     };
     let (code, shown, _) = ask(&failover_measurements("failover_secs", 9.0));
     assert!(
@@ -124,7 +124,7 @@ fn fidelity_reports_excluded_measurements_and_misspelt_keys() {
 fn scenario_errors_are_available_as_json() {
     let home = temp_dir_with("plan.toml", &SINGLE_REPLICA.replace("replicas", "replicsa"));
     for command in ["check", "run", "prove"] {
-        let (code, shown, said) = rollproof(home.path(), &[command, "plan.toml", "-o", "json"]);
+        let (code, shown, said) = run_rollproof(home.path(), &[command, "plan.toml", "-o", "json"]);
         let told: Json = serde_json::from_str(&shown).expect("JSON stands on stdout");
         assert_eq!((code, &told["exit_code"]), (Some(2), &2.into()), "{said}");
         let problem = &told["problems"][0];
@@ -136,7 +136,7 @@ fn scenario_errors_are_available_as_json() {
     }
     fs::write(home.path().join("plan.toml"), SINGLE_REPLICA.replace("replicas = 1", "replicas = 1\ncpu = 1"))
         .expect("room");
-    let (code, shown, _) = rollproof(home.path(), &["check", "plan.toml", "-o", "json"]);
+    let (code, shown, _) = run_rollproof(home.path(), &["check", "plan.toml", "-o", "json"]);
     let told: Json = serde_json::from_str(&shown).expect("JSON stands on stdout");
     assert_eq!(
         (code, &told["problems"][0]["severity"], &told["problems"][0]["line"]),
@@ -148,7 +148,7 @@ fn scenario_errors_are_available_as_json() {
 fn common_scenario_mistakes_are_tolerated_or_explained() {
     let ask = |from: &str, to: &str| {
         let home = temp_dir_with("plan.toml", &SINGLE_REPLICA.replace(from, to));
-        rollproof(home.path(), &["run", "plan.toml", "--no-out"])
+        run_rollproof(home.path(), &["run", "plan.toml", "--no-out"])
     };
     let (code, shown, _) = ask("to = \"1.15.7\"", "to = \"v1.15\"");
     assert!(code == Some(1) && shown.contains("1.14.10 to 1.15.0"), "{shown}");
@@ -168,7 +168,7 @@ fn fault_that_is_never_injected_is_reported() {
     let fault = |at: &str| format!("{SINGLE_REPLICA}\n[[fault]]\nkind = \"api-cut\"\nat = \"{at}\"\n");
     let ask = |at: &str| {
         let home = temp_dir_with("plan.toml", &fault(at));
-        rollproof(home.path(), &["run", "plan.toml", "--no-out"]).1
+        run_rollproof(home.path(), &["run", "plan.toml", "--no-out"]).1
     };
     let missed = ask("20h");
     assert!(missed.contains("  fault never injected: api-cut, scheduled for 20h\n"), "{missed}");
@@ -179,21 +179,21 @@ fn fault_that_is_never_injected_is_reported() {
 fn shell_completions_and_man_pages_cover_the_subcommands() {
     let home = temp_dir_with("plan.toml", SINGLE_REPLICA);
     for shell in ["bash", "zsh", "fish", "powershell", "elvish"] {
-        let (code, script, _) = rollproof(home.path(), &["completions", shell]);
+        let (code, script, _) = run_rollproof(home.path(), &["completions", shell]);
         assert!(code == Some(0) && script.contains("fidelity") && script.contains("time-budget"), "{shell}");
     }
-    let (code, page, _) = rollproof(home.path(), &["man"]);
+    let (code, page, _) = run_rollproof(home.path(), &["man"]);
     assert!(code == Some(0) && page.contains(".TH rollproof 1") && page.contains("rollproof\\-prove(1)"), "{page}");
-    let (code, page, _) = rollproof(home.path(), &["man", "run"]);
+    let (code, page, _) = run_rollproof(home.path(), &["man", "run"]);
     assert!(code == Some(0) && page.contains("rollproof\\-run") && page.contains("\\-\\-seed"), "{page}");
-    let (code, _, said) = rollproof(home.path(), &["man", "walk"]);
+    let (code, _, said) = run_rollproof(home.path(), &["man", "walk"]);
     assert!(code == Some(2) && said.contains("valid commands: init, run, prove"), "{said}");
 }
 
 #[test]
 fn no_out_flag_writes_no_files() {
     let home = temp_dir_with("plan.toml", SINGLE_REPLICA);
-    let (code, shown, said) = rollproof(home.path(), &["run", "plan.toml", "--no-out"]);
+    let (code, shown, said) = run_rollproof(home.path(), &["run", "plan.toml", "--no-out"]);
     assert!(
         code == Some(1) && shown.ends_with("\nreproduce: rollproof run plan.toml --seed 1\n") && said.is_empty(),
         "{shown}{said}"
@@ -206,17 +206,17 @@ fn result_is_printed_even_if_it_cannot_be_saved() {
     let home = temp_dir_with("plan.toml", SINGLE_REPLICA);
     fs::write(home.path().join("out"), "a file").expect("room");
     for command in ["run", "prove"] {
-        let (code, shown, said) = rollproof(home.path(), &[command, "plan.toml", "--out", "out"]);
+        let (code, shown, said) = run_rollproof(home.path(), &[command, "plan.toml", "--out", "out"]);
         assert!(code == Some(5) && said.contains("error: cannot write `out`"), "{said}");
         assert!(shown.starts_with("✗ REFUTED") && !shown.contains("out/"), "{shown}");
-        let (code, shown, _) = rollproof(home.path(), &[command, "plan.toml", "--out", "out", "-o", "json"]);
+        let (code, shown, _) = run_rollproof(home.path(), &[command, "plan.toml", "--out", "out", "-o", "json"]);
         let read: Json = serde_json::from_str(&shown).expect("it is one document");
         assert_eq!((code, &read["exit_code"], &read["verdict"]), (Some(5), &5.into(), &"refuted".into()));
     }
     let compare = ["compare", "plan.toml", "--strategies", "kops,kubeadm", "--seeds", "4", "--out", "out"];
-    let (code, shown, _) = rollproof(home.path(), &compare);
+    let (code, shown, _) = run_rollproof(home.path(), &compare);
     assert!(code == Some(5) && shown.contains("kubeadm"), "{shown}");
-    let (code, shown, _) = rollproof(home.path(), &["prove", "plan.toml", "--shard", "1/2", "--out", "out"]);
+    let (code, shown, _) = run_rollproof(home.path(), &["prove", "plan.toml", "--shard", "1/2", "--out", "out"]);
     assert_eq!((code, shown.as_str()), (Some(5), ""), "a part is nothing but its files");
 }
 
@@ -226,7 +226,7 @@ fn time_budget_stops_a_proof_and_marks_its_baseline_unfinished() {
     let home = temp_dir_with("plan.toml", SINGLE_REPLICA);
     let endless = "prove book-ch18 --seeds 1000000000 --bound 0.00000001 --time-budget 300ms";
     let words = format!("{endless} --baseline base.json --update-baseline");
-    let (_, shown, said) = rollproof(home.path(), &words.split(' ').collect::<Vec<_>>());
+    let (_, shown, said) = run_rollproof(home.path(), &words.split(' ').collect::<Vec<_>>());
     assert!(shown.contains("UNDECIDED") && shown.contains("the time budget ran out"), "{shown}{said}");
     let accepted = fs::read_to_string(home.path().join("base.json")).expect("it was written");
     assert!(accepted.contains("\"unfinished\": true"), "{accepted}");
@@ -241,7 +241,7 @@ fn resource_quantities_are_parsed_as_in_kubernetes() {
             .replacen("count = 2", node, 1)
             .replace("replicas = 1", &format!("replicas = 4\n{resources}"));
         let home = temp_dir_with("plan.toml", &plan);
-        let (code, shown, said) = rollproof(home.path(), &["run", "plan.toml", "--no-out"]);
+        let (code, shown, said) = run_rollproof(home.path(), &["run", "plan.toml", "--no-out"]);
         assert!(code == Some(1) || said.contains("can be scheduled"), "{resources}: {shown}{said}");
         code == Some(1)
     };
@@ -258,13 +258,13 @@ fn resource_quantities_are_parsed_as_in_kubernetes() {
 fn scenario_without_traffic_warns_that_request_loss_is_untested() {
     let (apps, _) = SINGLE_REPLICA.split_once("[[node_pool]]\nname = \"clients\"").expect("it is there");
     let home = temp_dir_with("plan.toml", &format!("{apps}[strategy]\nname = \"kops-1.15\"\n"));
-    let (code, shown, _) = rollproof(home.path(), &["run", "plan.toml", "--no-out"]);
+    let (code, shown, _) = run_rollproof(home.path(), &["run", "plan.toml", "--no-out"]);
     assert!(
         code == Some(0) && shown.contains("→ The scenario sends no requests, so this run cannot detect request loss."),
         "{shown}"
     );
     let asked = ["prove", "plan.toml", "--faults", "0", "--bound", "0.1", "--out", "out"];
-    let (code, shown, _) = rollproof(home.path(), &asked);
+    let (code, shown, _) = run_rollproof(home.path(), &asked);
     assert!(
         code == Some(0) && shown.contains("→ The scenario sends no requests, so request loss was not tested"),
         "{shown}"

@@ -92,7 +92,7 @@ impl ManifestDir {
         fs::write(self.0.path().join(path), text).expect("the file is written");
     }
 
-    /// The exit code, stdout and stderr.
+    /// Runs a rollproof command in this directory. Returns the exit code, stdout and stderr.
     fn run(&self, command: &str) -> (i32, String, String) {
         let output = common::rollproof().args(command.split(' ')).current_dir(self.0.path()).output().expect("it runs");
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
@@ -141,7 +141,7 @@ fn facts_add_change_and_remove_clients() {
 }
 
 #[test]
-fn the_kind_is_needed_only_where_the_name_is_ambiguous() {
+fn facts_file_needs_a_workloads_kind_only_if_its_name_is_ambiguous() {
     let second = workload_manifests("StatefulSet", "cart", "");
     let manifests = shop_manifests() + second.split("\n---").next().unwrap() + "\n";
     let error = try_import(&manifests, "workload.\"shop/cart\".role = \"stateless\"").unwrap_err();
@@ -155,7 +155,7 @@ fn the_kind_is_needed_only_where_the_name_is_ambiguous() {
 }
 
 #[test]
-fn entries_without_effect_are_reported_with_the_nearest_name() {
+fn unused_facts_file_entries_are_reported_with_the_nearest_name() {
     let facts = "workload.\"shop/wbe\".rps = 1\nworkload.\"default/cart\".rps = 1\n\
                  workload.\"shop/web\" = { pre_stop = \"1s\", callers.\"shop/crat\".rps = 1 }\n\
                  accept.\"outage:shop/carts\" = \"a cache\"\n";
@@ -194,7 +194,7 @@ fn all_mistakes_are_reported_at_once_with_their_lines() {
 }
 
 #[test]
-fn the_objective_has_every_key_of_a_scenarios_objective() {
+fn facts_file_accepts_every_objective_key_of_a_scenario() {
     for key in scenario::schema()["properties"]["objective"]["properties"].as_object().unwrap().keys() {
         let error = try_import(&shop_manifests(), &format!("objective.{key} = true")).unwrap_err();
         assert!(!error.contains("unknown key"), "{error}");
@@ -219,7 +219,7 @@ fn the_reason_for_accepting_unsimulated_input_is_kept_as_a_comment() {
 }
 
 #[test]
-fn the_default_file_is_found_and_the_option_replaces_it() {
+fn default_facts_file_is_found_and_the_facts_option_replaces_it() {
     let project = ManifestDir::new(&shop_manifests(), "workload.\"shop/web\".rps = 111");
     project.write("other.toml", "workload.\"shop/web\".rps = 222");
     for (command, rate) in [

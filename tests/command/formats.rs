@@ -10,7 +10,7 @@ use rollproof::sim::outcome::Share;
 
 use crate::common::load;
 
-const ORIGIN: Origin<'_> =
+const SAMPLE_REPORT_ORIGIN: Origin<'_> =
     Origin { path: "plans/no pre stop.toml", command: "rollproof run 'no pre stop.toml' --seed 2" };
 
 /// Renders a run in every output format, as (format name, text).
@@ -18,7 +18,9 @@ fn render_all_formats(scenario: &Scenario, seed: u64) -> Vec<(&'static str, Stri
     let watch = rollproof::sim::Watch { trace: true, ..Default::default() };
     let finished = rollproof::prove::review::run(scenario, seed, watch).expect("the scenario runs");
     let found = Found::Run(&finished.outcome, finished.trace.as_ref());
-    let one = |format: &&formats::Format| (format.name, (format.render)(found, ORIGIN).expect("all runs have it"));
+    let one = |format: &&formats::Format| {
+        (format.name, (format.render)(found, SAMPLE_REPORT_ORIGIN).expect("all runs have it"))
+    };
     formats::CATALOG.iter().map(one).collect()
 }
 
@@ -91,7 +93,7 @@ fn markdown_summary_has_the_violation_and_reproduce_command() {
 }
 
 /// Names that a spreadsheet, browser, terminal or Markdown renderer would interpret.
-const HOSTILE: [&str; 7] =
+const NAMES_THAT_NEED_ESCAPING: [&str; 7] =
     ["=cmd()", "+1|x", "<script>alert(1)</script>", "a|b`*[x](http://x)", "@everyone", "\u{1b}[31mred", "\"'&"];
 
 /// A run in which every name is replaced by `name`. The scenario parser rejects most such names, but the formats must
@@ -125,7 +127,7 @@ fn run_with_every_name_set_to(name: &str) -> (Outcome, Trace) {
 
 #[test]
 fn names_are_escaped_in_every_output_format() {
-    for name in HOSTILE {
+    for name in NAMES_THAT_NEED_ESCAPING {
         let (outcome, trace) = run_with_every_name_set_to(name);
         let origin = Origin { path: name, command: name };
         let render = |format: &formats::Format| (format.render)(Found::Run(&outcome, Some(&trace)), origin);
@@ -146,17 +148,20 @@ fn names_are_escaped_in_every_output_format() {
         for json in ["sarif", "trace"] {
             let read: serde_json::Value = serde_json::from_str(of(json)).expect("it is JSON");
             let safe = name.replace('\u{1b}', "\\u{1b}");
-            assert!(strings(&read).iter().any(|text| text.contains(name) || text.contains(&safe)), "{json}: {name}");
+            assert!(
+                all_strings_in(&read).iter().any(|text| text.contains(name) || text.contains(&safe)),
+                "{json}: {name}"
+            );
         }
     }
 }
 
 /// All strings inside a JSON value.
-fn strings(value: &serde_json::Value) -> Vec<&str> {
+fn all_strings_in(value: &serde_json::Value) -> Vec<&str> {
     match value {
         serde_json::Value::String(text) => vec![text],
-        serde_json::Value::Array(all) => all.iter().flat_map(strings).collect(),
-        serde_json::Value::Object(all) => all.values().flat_map(strings).collect(),
+        serde_json::Value::Array(all) => all.iter().flat_map(all_strings_in).collect(),
+        serde_json::Value::Object(all) => all.values().flat_map(all_strings_in).collect(),
         _ => Vec::new(),
     }
 }

@@ -12,14 +12,14 @@ use std::process::Command;
 use rayon::prelude::*;
 use rollproof::guide::{PAGES, find};
 
-const README: &str = include_str!("../../README.md");
+const README_TEXT: &str = include_str!("../../README.md");
 
-/// A stand-in for the reader's `plans/upgrade.toml`. It has no workers, so a proof is fast.
-const READERS_PLAN: &str =
+/// The `plans/upgrade.toml` scenario that the manual's examples refer to. It has no workers, so a proof is fast.
+const EXAMPLE_UPGRADE_SCENARIO_TOML: &str =
     "schema = 1\ncluster.version = { from = '1.14.10', to = '1.15.7' }\nstrategy.name = 'kops-1.15'\n";
 
 /// A stub of kubectl whose cluster contains the objects of `manifests/web.yaml`.
-const KUBECTL: &str = r#"#!/bin/sh
+const KUBECTL_STUB_SCRIPT: &str = r#"#!/bin/sh
 case $1 in
 version) echo '{"serverVersion": {"gitVersion": "v1.33.0"}}' ;;
 api-resources) echo 'pods v1 true Pod' ;;
@@ -27,7 +27,6 @@ api-resources) echo 'pods v1 true Pod' ;;
 esac
 "#;
 
-/// A fenced code block.
 struct CodeBlock<'a> {
     language: &'a str,
     lines: Vec<&'a str>,
@@ -49,15 +48,15 @@ fn split_markdown(text: &str) -> (Vec<CodeBlock<'_>>, Vec<&str>) {
 }
 
 /// The name and text of the README and of each page of the manual.
-fn documents() -> impl Iterator<Item = (&'static str, &'static str)> {
-    std::iter::once(("README", README)).chain(PAGES.iter().map(|page| (page.name, page.text)))
+fn readme_and_manual_pages() -> impl Iterator<Item = (&'static str, &'static str)> {
+    std::iter::once(("README", README_TEXT)).chain(PAGES.iter().map(|page| (page.name, page.text)))
 }
 
-fn page(name: &str) -> &'static str {
+fn manual_page_text(name: &str) -> &'static str {
     find(name).expect("the page exists").text
 }
 
-fn root() -> &'static Path {
+fn repository_root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
@@ -67,16 +66,17 @@ struct ExampleDir(tempfile::TempDir);
 impl ExampleDir {
     fn new() -> ExampleDir {
         let workspace = ExampleDir(tempfile::tempdir().expect("a temporary directory"));
-        let (blocks, _) = split_markdown(page("import"));
+        let (blocks, _) = split_markdown(manual_page_text("import"));
         let manifest = blocks.iter().find(|block| block.language == "yaml").expect("the page has a manifest");
         let manifest = manifest.lines.join("\n") + "\n";
         workspace.write("manifests/web.yaml", &manifest);
-        workspace.write("plans/upgrade.toml", READERS_PLAN);
+        workspace.write("plans/upgrade.toml", EXAMPLE_UPGRADE_SCENARIO_TOML);
         for name in ["web", "cart", "search"].map(|name| format!("scenarios/shop/{name}.yaml")) {
-            workspace.write(&name, &fs::read_to_string(root().join(&name)).expect("the example is readable"));
+            workspace
+                .write(&name, &fs::read_to_string(repository_root().join(&name)).expect("the example is readable"));
         }
         // The kubectl stub comes first on PATH, so no example can reach a real cluster.
-        let kubectl = workspace.write("bin/kubectl", KUBECTL);
+        let kubectl = workspace.write("bin/kubectl", KUBECTL_STUB_SCRIPT);
         fs::set_permissions(kubectl, fs::Permissions::from_mode(0o755)).expect("the stub is executable");
         symlink(env!("CARGO_BIN_EXE_rollproof"), workspace.0.path().join("bin/rollproof")).expect("a symbolic link");
         workspace
@@ -114,7 +114,7 @@ impl ExampleDir {
         let mut stdout = String::new();
         for line in &block.lines {
             let line = line.replace("cargo run --release --", "rollproof");
-            // Other cargo commands build, install or benchmark the project.
+            // Skip `cargo` commands, which build, install or benchmark the project.
             if !line.starts_with("cargo ") {
                 let exit = line.split_once("# exit ").map_or(0, |(_, code)| code.parse().expect("an exit code"));
                 stdout += &self.run(&line, exit)?;
@@ -166,7 +166,7 @@ fn run_examples(text: &str) -> Result<(), String> {
                     .into_iter()
                     .try_for_each(|arguments| workspace.run_ci_prove_command(arguments))?;
             }
-            // Rust examples are doctests. The others contain no rollproof command.
+            // Rust blocks run as doctests. JSON and Dockerfile blocks contain no rollproof command.
             "rust" | "rust,test_harness" | "json" | "dockerfile" => {}
             other => return Err(format!("this test does not know how to check a `{other}` block")),
         }
@@ -181,12 +181,12 @@ fn assert_no_failures(failures: &[String]) {
 #[test]
 fn examples_exit_and_print_as_documented() {
     let failure = |(name, text)| run_examples(text).err().map(|why| format!("{name}: {why}"));
-    let failures: Vec<String> = documents().par_bridge().filter_map(failure).collect();
+    let failures: Vec<String> = readme_and_manual_pages().par_bridge().filter_map(failure).collect();
     assert_no_failures(&failures);
 }
 
 #[test]
-fn a_wrong_example_is_reported() {
+fn a_wrong_example_in_the_manual_is_reported() {
     for (text, error) in [
         ("```console\nrollproof run missing.toml\n```", "expected exit code 0"),
         ("```bash\nrollproof guide   # exit 1\n```", "expected exit code 1"),
@@ -203,7 +203,7 @@ fn a_wrong_example_is_reported() {
 fn commands_in_sentences_are_valid() {
     let workspace = ExampleDir::new();
     let mut failures = Vec::new();
-    for (name, text) in documents() {
+    for (name, text) in readme_and_manual_pages() {
         let prose = split_markdown(text).1.join(" ");
         for code in prose.split('`').skip(1).step_by(2) {
             let Some(arguments) = code.strip_prefix("rollproof ") else { continue };
@@ -217,13 +217,13 @@ fn commands_in_sentences_are_valid() {
 
 /// The Markdown files in `docs/`.
 fn manual_files() -> Vec<PathBuf> {
-    let entries = fs::read_dir(root().join("docs")).expect("docs is readable");
+    let entries = fs::read_dir(repository_root().join("docs")).expect("docs is readable");
     let paths = entries.map(|entry| entry.expect("the entry is readable").path());
     paths.filter(|path| path.extension().is_some_and(|extension| extension == "md")).collect()
 }
 
 /// The fragment that links to a heading, as GitHub and GitLab derive it.
-fn anchor(heading: &str) -> String {
+fn heading_anchor(heading: &str) -> String {
     let kept = heading.trim().chars().filter(|c| c.is_alphanumeric() || matches!(c, ' ' | '-' | '_'));
     kept.collect::<String>().to_lowercase().replace(' ', "-")
 }
@@ -235,7 +235,10 @@ fn link_resolves(from: &Path, link: &str) -> bool {
         return target.exists();
     }
     let text = fs::read_to_string(target).unwrap_or_default();
-    split_markdown(&text).1.iter().any(|line| line.starts_with('#') && anchor(line.trim_start_matches('#')) == fragment)
+    split_markdown(&text)
+        .1
+        .iter()
+        .any(|line| line.starts_with('#') && heading_anchor(line.trim_start_matches('#')) == fragment)
 }
 
 #[test]
@@ -243,7 +246,7 @@ fn relative_links_resolve() {
     let others =
         ["README.md", "CONTRIBUTING.md", "output/README.md", "tests/measured/README.md", "tests/released/README.md"];
     let mut failures = Vec::new();
-    for file in manual_files().into_iter().chain(others.map(|name| root().join(name))) {
+    for file in manual_files().into_iter().chain(others.map(|name| repository_root().join(name))) {
         let text = fs::read_to_string(&file).expect("the page is readable");
         let prose = split_markdown(&text).1.join(" ");
         let links = prose.split("](").skip(1).filter_map(|rest| rest.split(')').next());
@@ -257,15 +260,18 @@ fn relative_links_resolve() {
 fn every_page_is_linked_from_the_readme_and_served_by_the_guide() {
     for file in manual_files() {
         let name = format!("docs/{}", file.file_name().expect("a file name").to_string_lossy());
-        assert!(README.contains(&format!("]({name})")), "the README does not link to {name}");
-        // The reference's tables are too wide for a terminal, where `show` and `check --resolved` replace it.
-        assert!(name == reference::FILE || find(&name).is_some(), "src/guide/mod.rs does not list {name}");
+        assert!(README_TEXT.contains(&format!("]({name})")), "the README does not link to {name}");
+        // `rollproof guide` omits the scenario reference, whose tables are too wide for a terminal.
+        assert!(
+            name == reference::REFERENCE_PAGE_PATH || find(&name).is_some(),
+            "src/guide/mod.rs does not list {name}"
+        );
     }
 }
 
 #[test]
 fn the_syllabus_lists_each_lab_with_its_chapter_and_duration() {
-    let text = page("syllabus");
+    let text = manual_page_text("syllabus");
     let list = ExampleDir::new().run("rollproof lab -o json", 0).expect("the labs are listed");
     let labs: Vec<serde_json::Value> = serde_json::from_str(&list).expect("the list is JSON");
     for lab in &labs {
@@ -281,7 +287,7 @@ fn the_syllabus_lists_each_lab_with_its_chapter_and_duration() {
 
 #[test]
 fn the_readmes_first_screen_has_the_run_and_test_commands() {
-    let screen: Vec<&str> = README.lines().take(24).collect();
+    let screen: Vec<&str> = README_TEXT.lines().take(24).collect();
     assert!(screen.iter().all(|line| line.chars().count() <= 80), "{screen:?}");
     let screen = screen.join("\n");
     let commands: Vec<&str> = split_markdown(&screen).0.into_iter().flat_map(|block| block.lines).collect();
@@ -303,8 +309,8 @@ fn the_guide_command_lists_prints_and_suggests_pages() {
     let workspace = ExampleDir::new();
     let list = workspace.run("rollproof guide", 0).expect("it lists the pages");
     assert!(PAGES.iter().all(|page| list.contains(page.about)), "{list}");
-    assert_eq!(workspace.run("rollproof guide model", 0).as_deref(), Ok(page("model")));
-    assert_eq!(workspace.run("rollproof guide validation.md", 0).as_deref(), Ok(page("fidelity")));
+    assert_eq!(workspace.run("rollproof guide model", 0).as_deref(), Ok(manual_page_text("model")));
+    assert_eq!(workspace.run("rollproof guide validation.md", 0).as_deref(), Ok(manual_page_text("fidelity")));
     let error = workspace.run("rollproof guide verdict 2>&1", 2).expect("an unknown page is a usage error");
     assert!(error.contains("`verdicts`"), "{error}");
 }

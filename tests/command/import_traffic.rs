@@ -2,11 +2,11 @@
 
 use std::process::Command;
 
-const PROBE: &str = "readinessProbe: {tcpSocket: {port: 80}, periodSeconds: 5},";
-const HOOK: &str = "lifecycle: {preStop: {exec: {command: [sleep, '10']}}},";
+const READINESS_PROBE_YAML: &str = "readinessProbe: {tcpSocket: {port: 80}, periodSeconds: 5},";
+const PRESTOP_HOOK_YAML: &str = "lifecycle: {preStop: {exec: {command: [sleep, '10']}}},";
 
-/// A Deployment with a PodDisruptionBudget and a Service. `container` holds further fields of its container.
-fn workload(name: &str, replicas: u32, service_type: &str, container: &str) -> String {
+/// A Deployment with a PodDisruptionBudget and a Service. `container_fields` holds further fields of its container.
+fn workload_yaml(name: &str, replicas: u32, service_type: &str, container_fields: &str) -> String {
     format!(
         "---
 apiVersion: apps/v1
@@ -17,7 +17,7 @@ spec:
   selector: {{matchLabels: {{app: {name}}}}}
   template:
     metadata: {{labels: {{app: {name}}}}}
-    spec: {{containers: [{{{container} name: main, image: shop/{name}}}]}}
+    spec: {{containers: [{{{container_fields} name: main, image: shop/{name}}}]}}
 ---
 apiVersion: v1
 kind: Service
@@ -45,21 +45,25 @@ fn assert_exit_code(manifests: &str, strategy: &str, expected: i32) {
 }
 
 #[test]
-fn an_unidentified_load_balancer_does_not_refute_a_sound_workload() {
+fn an_unidentified_load_balancer_does_not_fail_a_well_configured_workload() {
     for strategy in ["eks-managed", "kops", "kubeadm"] {
-        assert_exit_code(&workload("web", 3, "LoadBalancer", &format!("{PROBE}{HOOK}")), strategy, 0);
+        assert_exit_code(
+            &workload_yaml("web", 3, "LoadBalancer", &format!("{READINESS_PROBE_YAML}{PRESTOP_HOOK_YAML}")),
+            strategy,
+            0,
+        );
     }
 }
 
 #[test]
 fn an_unidentified_load_balancer_hides_neither_a_missing_hook_nor_a_missing_probe() {
-    for container in [PROBE, HOOK] {
-        assert_exit_code(&workload("web", 3, "LoadBalancer", container), "eks-managed", 1);
+    for container in [READINESS_PROBE_YAML, PRESTOP_HOOK_YAML] {
+        assert_exit_code(&workload_yaml("web", 3, "LoadBalancer", container), "eks-managed", 1);
     }
 }
 
 #[test]
 fn a_backend_whose_callers_are_unknown_refutes_the_upgrade() {
-    let front = workload("web", 3, "LoadBalancer", &format!("{PROBE}{HOOK}"));
-    assert_exit_code(&(front + &workload("stock", 1, "ClusterIP", PROBE)), "kubeadm", 1);
+    let front = workload_yaml("web", 3, "LoadBalancer", &format!("{READINESS_PROBE_YAML}{PRESTOP_HOOK_YAML}"));
+    assert_exit_code(&(front + &workload_yaml("stock", 1, "ClusterIP", READINESS_PROBE_YAML)), "kubeadm", 1);
 }

@@ -3,16 +3,16 @@
 use std::fs;
 use std::path::Path;
 
-use crate::labs::{edit, run_in};
+use crate::labs::{replace_in_file, run_in};
 
 /// A scenario without workers, which is quick to simulate.
-const PLAN: &str = "schema = 1
+const WORKERLESS_SCENARIO_TOML: &str = "schema = 1
 cluster.version = { from = '1.14.10', to = '1.15.7' }
 cluster.control_plane.replicas = 1
 strategy.name = 'kops-1.15'
 ";
 
-const SETTINGS: &str = "schema = 1
+const LAB_SETTINGS_TOML: &str = "schema = 1
 name = 'quorum'
 title = 'Keeping quorum'
 violates = 'etcd-quorum'
@@ -22,13 +22,12 @@ limit = [{ key = 'cluster.control_plane.replicas', max = 5 }]
 hint = [{ text = 'Use three.', edit = [{ file = 'plan.toml', replace = 'replicas = 1', with = 'replicas = 3' }] }]
 ";
 
-/// Writes the lab's files into `folder`.
 fn write_lab(folder: &Path) {
-    let solution = PLAN.replace("replicas = 1", "replicas = 3");
+    let solution = WORKERLESS_SCENARIO_TOML.replace("replicas = 1", "replicas = 3");
     for (name, text) in [
-        ("lab.toml", SETTINGS),
+        ("lab.toml", LAB_SETTINGS_TOML),
         ("task.md", "Keep quorum."),
-        ("start/plan.toml", PLAN),
+        ("start/plan.toml", WORKERLESS_SCENARIO_TOML),
         ("solution/plan.toml", &solution),
     ] {
         let path = folder.join(name);
@@ -57,8 +56,8 @@ fn a_teachers_lab_is_started_solved_and_graded() {
     let home = teacher.path();
     assert_run(home, "lab start course/quorum class/ada/q class/ben/q", 0, &["Started 2 labs"]);
     assert_run(home, "lab hint class/ada/q", 0, &["Use three. In plan.toml, replace: replicas = 1 with: replicas = 3"]);
-    edit(&home.join("class/ada/q/plan.toml"), "replicas = 1", "replicas = 3");
-    edit(&home.join("class/ben/q/plan.toml"), "replicas = 1", "replicas = 7");
+    replace_in_file(&home.join("class/ada/q/plan.toml"), "replicas = 1", "replicas = 3");
+    replace_in_file(&home.join("class/ben/q/plan.toml"), "replicas = 1", "replicas = 7");
     assert_run(home, "lab check class/ada/q", 0, &["lab quorum passes", "are a majority"]);
     assert_run(home, "lab check class/ben/q", 1, &["`cluster.control_plane.replicas` is 7"]);
     assert_run(
@@ -74,11 +73,11 @@ fn a_student_cannot_unlock_keys_by_editing_any_file_in_their_directory() {
     let teacher = temp_dir_with_lab();
     let (home, own) = (teacher.path(), teacher.path().join("class/eve/q"));
     assert_run(home, "lab start course/quorum class/eve/q", 0, &["Keep quorum."]);
-    edit(&own.join("plan.toml"), "strategy.name", "objective.quorum_breaks = 9\nstrategy.name");
+    replace_in_file(&own.join("plan.toml"), "strategy.name", "objective.quorum_breaks = 9\nstrategy.name");
     for forged in [own.clone(), own.join("forged")] {
         let plan = fs::read_to_string(own.join("plan.toml")).expect("the file is readable");
         write_lab(&forged);
-        edit(&forged.join("lab.toml"), "['cluster.control_plane.replicas']", "true");
+        replace_in_file(&forged.join("lab.toml"), "['cluster.control_plane.replicas']", "true");
         assert_eq!(fs::read_to_string(own.join("plan.toml")).ok(), Some(plan));
         fs::write(own.join("lab.id"), format!("lab = 'quorum'\nfolder = '{}'", forged.display()))
             .expect("it is written");
@@ -95,9 +94,9 @@ fn a_student_cannot_unlock_keys_by_editing_any_file_in_their_directory() {
 fn all_errors_of_a_lab_folder_are_reported_with_their_locations() {
     let teacher = temp_dir_with_lab();
     let (home, settings) = (teacher.path(), teacher.path().join("course/quorum/lab.toml"));
-    edit(&settings, "explanation", "explanaton");
-    edit(&settings, "editable.'plan.toml'", "editable.'plans.toml'");
-    edit(&settings, "replace = 'replicas = 1'", "replace = 'replicas = 2'");
+    replace_in_file(&settings, "explanation", "explanaton");
+    replace_in_file(&settings, "editable.'plan.toml'", "editable.'plans.toml'");
+    replace_in_file(&settings, "replace = 'replicas = 1'", "replace = 'replicas = 2'");
     fs::remove_file(home.join("course/quorum/task.md")).expect("the file exists");
     let errors = ["lab.toml:5:", "did you mean `explanation`", "lab.toml:6:", "lab.toml:8:", "`task.md` is missing"];
     assert_run(home, "lab start course/quorum x", 2, &errors);
@@ -109,10 +108,10 @@ fn all_errors_of_a_lab_folder_are_reported_with_their_locations() {
 fn lab_answers_reports_each_defect_of_a_lab() {
     let teacher = temp_dir_with_lab();
     let (home, settings) = (teacher.path(), teacher.path().join("course/quorum/lab.toml"));
-    edit(&settings, "with = 'replicas = 3'", "with = 'replicas = 2'");
-    edit(&settings, "key = 'cluster.control_plane.replicas'", "key = 'cluster.replicas'");
-    edit(&settings, "violates = 'etcd-quorum'", "violates = 'no-loss'\nnext = 'missing'");
-    edit(&home.join("course/quorum/solution/plan.toml"), "1.15.7", "1.15.8");
+    replace_in_file(&settings, "with = 'replicas = 3'", "with = 'replicas = 2'");
+    replace_in_file(&settings, "key = 'cluster.control_plane.replicas'", "key = 'cluster.replicas'");
+    replace_in_file(&settings, "violates = 'etcd-quorum'", "violates = 'no-loss'\nnext = 'missing'");
+    replace_in_file(&home.join("course/quorum/solution/plan.toml"), "1.15.7", "1.15.8");
     let defects = [
         "following hint 1 does not pass",
         "the limit on `cluster.replicas` has no effect",

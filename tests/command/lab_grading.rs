@@ -3,9 +3,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::labs::{edit, run_in};
+use crate::labs::{replace_in_file, run_in};
 
-fn root() -> &'static Path {
+fn repository_root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
@@ -19,17 +19,17 @@ impl StudentDir {
         student
     }
 
-    /// Starts from a directory under `tests/released`.
+    /// Creates a student's directory by copying a fixture from `tests/released`, as saved by an earlier release.
     fn from_released_fixture(fixture: &str) -> StudentDir {
         let student = StudentDir(tempfile::tempdir().expect("a temporary directory"));
-        copy_files(&root().join("tests/released").join(fixture), &student.file(""));
+        copy_files(&repository_root().join("tests/released").join(fixture), &student.file(""));
         student
     }
 
     /// Starts from the reference solution of the lab with this number and name.
     fn with_solution(number: &str, name: &str) -> StudentDir {
         let student = StudentDir::start_lab(number);
-        copy_files(&root().join("src/lab/builtin").join(name).join("solution"), &student.file(""));
+        copy_files(&repository_root().join("src/lab/builtin").join(name).join("solution"), &student.file(""));
         student
     }
 
@@ -38,7 +38,7 @@ impl StudentDir {
     }
 
     fn edit(self, file: &str, from: &str, to: &str) -> StudentDir {
-        edit(&self.file(file), from, to);
+        replace_in_file(&self.file(file), from, to);
         self
     }
 
@@ -59,7 +59,7 @@ fn copy_files(from: &Path, to: &Path) {
 }
 
 #[test]
-fn absurd_values_exceed_a_limit_in_both_editions() {
+fn extreme_values_fail_a_labs_limits_in_both_lab_editions() {
     let sleep = "the preStop sleep is 1h, but this lab allows at most 1m";
     StudentDir::start_lab("11")
         .edit("web.yaml", "\"20\"", "\"3600\"")
@@ -105,7 +105,7 @@ fn a_snapshot_must_precede_the_upgrade_and_be_restored() {
 }
 
 #[test]
-fn shortcuts_in_runbooks_do_not_pass() {
+fn runbook_edits_that_evade_the_task_do_not_pass_a_lab() {
     let drain = || StudentDir::with_solution("3", "drain");
     drain()
         .edit("runbook.sh", "  kubectl drain $node --ignore-daemonsets\n", "")
@@ -119,7 +119,7 @@ fn shortcuts_in_runbooks_do_not_pass() {
 }
 
 #[test]
-fn shortcuts_in_manifests_do_not_pass() {
+fn manifest_edits_that_evade_the_task_do_not_pass_a_lab() {
     let budget = || StudentDir::start_lab("13");
     budget().edit("web.yaml", "replicas: 2", "replicas: 0").assert_check(1, "still fails");
     budget().edit("web.yaml", "minAvailable: 2", "minAvailable: 0").assert_check(1, "still fails");
@@ -163,13 +163,14 @@ fn labs_started_with_release_0_2_keep_their_task_and_get_advice_that_applies() {
 }
 
 #[test]
-fn a_directory_does_not_pass_as_another_lab() {
+fn a_solved_lab_directory_does_not_pass_the_check_of_another_lab() {
     for student in [StudentDir::with_solution("7", "activity"), StudentDir::from_released_fixture("labs-0.2/lab-7")] {
         let (code, text) = run_in(student.0.path(), &["lab", "check", "lab", "--lab", "2"]);
         assert!(code == Some(1) && text.contains("holds lab 7, not lab 2"), "{text}");
     }
     let copied = StudentDir::start_lab("2");
-    fs::copy(root().join("tests/released/labs-0.2/lab-7/plan.toml"), copied.file("plan.toml")).expect("it is copied");
+    fs::copy(repository_root().join("tests/released/labs-0.2/lab-7/plan.toml"), copied.file("plan.toml"))
+        .expect("it is copied");
     copied.assert_check(1, "does not allow these changes");
 }
 
@@ -216,7 +217,7 @@ fn status_lists_every_student() {
     let path = |name: &str| home.path().join("class").join(name);
     assert_eq!(run_in(home.path(), &["lab", "start", "5", "class/007/a/b/lab-5", "class/Zoë/lab-5"]).0, Some(0));
     fs::write(path("007/a/b/lab-5/answers.toml"), rollproof::lab::CATALOG[4].answered()).expect("it is written");
-    copy_files(&root().join("tests/released/labs-0.2/lab-7"), &path("misnamed/lab-7"));
+    copy_files(&repository_root().join("tests/released/labs-0.2/lab-7"), &path("misnamed/lab-7"));
     fs::rename(path("misnamed/lab-7/plan.toml"), path("misnamed/lab-7/plan.toml.txt")).expect("it is renamed");
     fs::create_dir(path("nothing")).expect("the directory is created");
     fs::write(path("zipped.zip"), "PK").expect("it is written");
@@ -229,7 +230,7 @@ fn status_lists_every_student() {
 }
 
 #[test]
-fn all_labs_or_a_range_start_at_once_unless_a_directory_is_taken() {
+fn lab_start_creates_all_labs_or_a_range_unless_a_directory_is_in_use() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let count = |dir: &str| fs::read_dir(home.path().join(dir)).map_or(0, Iterator::count);
     assert_eq!(run_in(home.path(), &["lab", "start", "--all", "ada"]).0, Some(0));

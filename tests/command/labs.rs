@@ -50,7 +50,7 @@ fn apply_edit(lab: &Lab, from: &str, to: &str) -> String {
 const STAGE_HEADER: &str = "[[strategy.stage]]";
 
 #[test]
-fn right_answers_that_differ_from_the_solution_pass_too() {
+fn correct_lab_answers_that_differ_from_the_reference_solution_pass() {
     use lab::exercises as of;
     let right: &[(&Lab, &[TextReplacement])] = &[
         (&of::why_ha::LAB, &[("replicas = 1", "replicas = 3")]),
@@ -75,7 +75,7 @@ fn right_answers_that_differ_from_the_solution_pass_too() {
 
 /// Tries the easiest wrong answers to each lab, using only the keys that the lab allows a student to change.
 #[test]
-fn no_cheap_wrong_answer_passes() {
+fn obvious_wrong_answers_do_not_pass_a_lab() {
     use lab::exercises as of;
     let wrong: &[(&Lab, &[TextReplacement])] = &[
         (&of::why_ha::LAB, &[("replicas = 1", "replicas = 2")]),
@@ -140,8 +140,8 @@ fn no_cheap_wrong_answer_passes() {
     assert!(matches!(&found, Checked::Fails(why, _) if why.contains("never reaches the injection point")), "{found:?}");
 }
 
-/// Applies changes that would make any lab easy, and that no lab allows, on top of the solution, so that nothing else
-/// is wrong.
+/// Starts from each lab's solution and applies one forbidden change that would make any lab easy, so that this change
+/// is the only reason to fail.
 #[test]
 fn weakening_traffic_or_objectives_does_not_pass_a_lab() {
     let set = |plan: &mut toml::Table, path: &str, value: &str| {
@@ -247,15 +247,19 @@ fn expected_lab_answers_match_the_program_output() {
     assert!(why.starts_with("    longest upgrade phases: surge-wait "), "{compared}");
 }
 
-/// Runs the command in `home`. Returns the exit code, and stdout followed by stderr.
-pub(crate) fn run_in(home: &Path, words: &[&str]) -> (Option<i32>, String) {
-    let ran = Command::new(env!("CARGO_BIN_EXE_rollproof")).args(words).current_dir(home).output().expect("it runs");
+/// Runs the command in `working_dir`. Returns the exit code, and stdout followed by stderr.
+pub(crate) fn run_in(working_dir: &Path, arguments: &[&str]) -> (Option<i32>, String) {
+    let ran = Command::new(env!("CARGO_BIN_EXE_rollproof"))
+        .args(arguments)
+        .current_dir(working_dir)
+        .output()
+        .expect("it runs");
     let text = String::from_utf8_lossy(&ran.stdout).into_owned() + &String::from_utf8_lossy(&ran.stderr);
     (ran.status.code(), text)
 }
 
 /// Replaces the first occurrence of `from` in a file.
-pub(crate) fn edit(path: &Path, from: &str, to: &str) {
+pub(crate) fn replace_in_file(path: &Path, from: &str, to: &str) {
     let text = std::fs::read_to_string(path).expect("the file is readable");
     assert!(text.contains(from), "{}: {from}", path.display());
     std::fs::write(path, text.replacen(from, to, 1)).expect("the file is writable");
@@ -277,17 +281,17 @@ fn a_lab_session_from_start_to_pass_matches_its_snapshot() {
     for _ in 0..3 {
         assert_eq!(says(&["lab", "hint", "mine"]), Some(0));
     }
-    edit(&facts, "rps = 50", "rps = 1");
+    replace_in_file(&facts, "rps = 50", "rps = 1");
     assert_eq!(says(&["lab", "check", "mine"]), Some(1), "the traffic is locked");
-    edit(&facts, "rps = 1", "rps = 50");
-    edit(
+    replace_in_file(&facts, "rps = 1", "rps = 50");
+    replace_in_file(
         &manifests,
         "        ports:",
         "        lifecycle: {preStop: {exec: {command: [sleep, \"3600\"]}}}\n        ports:",
     );
-    edit(&manifests, "Seconds: 60", "Seconds: 60 # unchanged");
+    replace_in_file(&manifests, "Seconds: 60", "Seconds: 60 # unchanged");
     assert_eq!(says(&["lab", "check", "mine"]), Some(1));
-    edit(&manifests, "3600", "10");
+    replace_in_file(&manifests, "3600", "10");
     assert_eq!(run_in(home.path(), &["lab", "start", "10", "mine"]).0, Some(0), "starting again keeps the work");
     assert_eq!(says(&["lab", "check", "mine"]), Some(0));
     assert_eq!(says(&["lab", "status"]), Some(0));
@@ -356,12 +360,12 @@ fn create_class(home: &Path) {
     file("ada/lab-1/plan.toml", lab::exercises::why_ha::LAB.solution);
     file("ada/lab-5/answers.toml", &lab::exercises::version_flow::LAB.answered());
     file("ben/lab-10/web.yaml", "apiVersion: v1\nkind: [Service\n");
-    // An older release wrote this marker after a passed check. It must not be trusted.
+    // An earlier release wrote a `.passed` file after a passed check. `lab status` must not trust that file.
     file("=1+1/lab-13/.passed", "");
 }
 
 #[test]
-fn a_class_is_shown_as_a_table_and_as_csv() {
+fn lab_status_shows_all_students_as_a_table_and_as_csv() {
     let home = tempfile::tempdir().expect("there is room");
     create_class(home.path());
     let (code, text) = run_in(home.path(), &["lab", "status", "class", "--quiet"]);

@@ -1,4 +1,5 @@
-//! Cluster DNS, cached addresses, Gateways and layer 2 addresses, from manifests to findings and patches.
+//! Tests cluster DNS, client address caching, Gateways and layer 2 load balancers, from manifests to findings and
+//! patches.
 
 #![expect(clippy::unwrap_used, reason = "a panic in a helper fails the test that called it")]
 
@@ -8,8 +9,8 @@ use serde_json::{Value, json};
 
 use crate::common;
 
-const QUICK_PROBE: &str = "periodSeconds: 2, failureThreshold: 1";
-const SLEEP: &str = "lifecycle: {preStop: {exec: {command: [sleep, '15']}}}";
+const FAST_PROBE_TIMING_YAML: &str = "periodSeconds: 2, failureThreshold: 1";
+const PRESTOP_SLEEP_YAML: &str = "lifecycle: {preStop: {exec: {command: [sleep, '15']}}}";
 
 /// A workload `NAMESPACE/NAME` with one container. `spec`, `pod` and `container` are further fields.
 fn workload_yaml(kind: &str, id: &str, spec: &str, pod: &str, container: &str) -> String {
@@ -37,19 +38,20 @@ fn pdb_yaml(id: &str) -> String {
 
 /// Two replicas of `shop/web` that survive a drain, behind a Service with these further fields.
 fn web_manifests(service_fields: &str) -> String {
-    let container = format!("image: nginx, readinessProbe: {{tcpSocket: {{port: 80}}}}, {SLEEP}");
+    let container = format!("image: nginx, readinessProbe: {{tcpSocket: {{port: 80}}}}, {PRESTOP_SLEEP_YAML}");
     let spec = format!("spec: {{selector: {{app: web}}, ports: [{{port: 80}}], {service_fields}}}");
     workload_yaml("Deployment", "shop/web", "replicas: 2", "", &container)
         + &object_yaml("v1 Service", "shop/web", &spec)
         + &pdb_yaml("shop/web")
 }
 
-/// CoreDNS without a PodDisruptionBudget. `health` is the body of that plugin, and `probe` the readiness probe's timing.
-fn coredns(health: &str, probe: &str) -> String {
+/// CoreDNS without a PodDisruptionBudget. `health_plugin_body` is the body of that plugin, and `probe_timing` the readiness probe's timing.
+fn coredns_manifests(health_plugin_body: &str, probe_timing: &str) -> String {
     let container =
-        format!("image: coredns:v1.11.3, readinessProbe: {{httpGet: {{path: /ready, port: 8181}}, {probe}}}");
+        format!("image: coredns:v1.11.3, readinessProbe: {{httpGet: {{path: /ready, port: 8181}}, {probe_timing}}}");
     let volume = "volumes: [{name: config, configMap: {name: coredns}}]";
-    let corefile = format!("data: {{Corefile: \".:53 {{\\n  ready\\n  health {{\\n{health}\\n  }}\\n}}\\n\"}}");
+    let corefile =
+        format!("data: {{Corefile: \".:53 {{\\n  ready\\n  health {{\\n{health_plugin_body}\\n  }}\\n}}\\n\"}}");
     let service = "spec: {selector: {app: coredns}, ports: [{port: 53, protocol: UDP}]}";
     workload_yaml("Deployment", "kube-system/coredns", "replicas: 2", volume, &container)
         + &object_yaml("v1 ConfigMap", "kube-system/coredns", &corefile)
@@ -62,7 +64,7 @@ fn host_daemon_set_yaml(id: &str, container: &str) -> String {
 }
 
 /// Runs a subcommand on the manifests in a new directory. Returns its standard output and that directory.
-fn rollproof(command: &str, manifests: &str, arguments: &str) -> (String, tempfile::TempDir) {
+fn run_subcommand_on_manifests(command: &str, manifests: &str, arguments: &str) -> (String, tempfile::TempDir) {
     let directory = tempfile::tempdir().unwrap();
     fs::write(directory.path().join("in.yaml"), manifests).unwrap();
     let words = [command, "in.yaml"].into_iter().chain(arguments.split_whitespace());
@@ -71,12 +73,13 @@ fn rollproof(command: &str, manifests: &str, arguments: &str) -> (String, tempfi
     (String::from_utf8(output.stdout).unwrap(), directory)
 }
 
-fn run(manifests: &str, arguments: &str) -> Value {
-    serde_json::from_str(&rollproof("run", manifests, &format!("--no-out -o json {arguments}")).0).unwrap()
+fn run_result_json(manifests: &str, arguments: &str) -> Value {
+    serde_json::from_str(&run_subcommand_on_manifests("run", manifests, &format!("--no-out -o json {arguments}")).0)
+        .unwrap()
 }
 
 /// The workload and cause of each finding.
-fn findings(result: &Value) -> Value {
+fn finding_workloads_and_causes(result: &Value) -> Value {
     let all = result["findings"].as_array().into_iter().flatten();
     all.map(|finding| json!([finding["workload"], finding["cause"]])).collect()
 }
@@ -86,48 +89,54 @@ fn longest_outage_secs(result: &Value) -> f64 {
 }
 
 /// One file of the patch that `advise` writes, after checking that the patched manifests hold.
-fn patch_file(manifests: &str, arguments: &str, name: &str) -> String {
-    let (report, directory) = rollproof("advise", manifests, &format!("--seeds 2 --jobs 1 --patch fixes {arguments}"));
+fn advised_patch_file_text(manifests: &str, arguments: &str, file_name: &str) -> String {
+    let (report, directory) =
+        run_subcommand_on_manifests("advise", manifests, &format!("--seeds 2 --jobs 1 --patch fixes {arguments}"));
     assert!(report.contains("HOLDS with the patched manifests"), "{report}");
-    fs::read_to_string(directory.path().join("fixes").join(name)).unwrap()
+    fs::read_to_string(directory.path().join("fixes").join(file_name)).unwrap()
 }
 
 #[test]
 fn stale_conntrack_entries_delay_lookups_until_the_probe_fails_within_the_lameduck_period() {
-    let cluster = |probe| coredns("lameduck 5s", probe) + &pdb_yaml("kube-system/coredns") + &web_manifests("");
-    let usual = run(&cluster(""), "");
-    assert_eq!((&usual["verdict"], findings(&usual)), (&json!("holds"), json!([["coredns", "stale-dns-conntrack"]])));
+    let cluster =
+        |probe| coredns_manifests("lameduck 5s", probe) + &pdb_yaml("kube-system/coredns") + &web_manifests("");
+    let usual = run_result_json(&cluster(""), "");
+    assert_eq!(
+        (&usual["verdict"], finding_workloads_and_causes(&usual)),
+        (&json!("holds"), json!([["coredns", "stale-dns-conntrack"]]))
+    );
     assert!(usual["requests"]["exposed_s"].as_f64().unwrap() > 0.0);
-    let cured = run(&cluster(QUICK_PROBE), "");
-    assert_eq!((findings(&cured), &cured["requests"]["exposed_s"]), (json!([]), &json!(0.0)));
+    let cured = run_result_json(&cluster(FAST_PROBE_TIMING_YAML), "");
+    assert_eq!((finding_workloads_and_causes(&cured), &cured["requests"]["exposed_s"]), (json!([]), &json!(0.0)));
 
     let strict = "--set app.coredns.traffic.users.dns_queries.tolerate_stale=false";
-    assert_eq!(run(&cluster(""), strict)["verdict"], "refuted");
-    assert!(patch_file(&cluster(""), strict, "deployment-coredns.yaml").contains("failureThreshold: 1"));
+    assert_eq!(run_result_json(&cluster(""), strict)["verdict"], "refuted");
+    assert!(advised_patch_file_text(&cluster(""), strict, "deployment-coredns.yaml").contains("failureThreshold: 1"));
 }
 
 #[test]
 fn a_node_local_cache_has_no_stale_conntrack_entries() {
     let cache = host_daemon_set_yaml("kube-system/node-local-dns", "image: k8s-dns-node-cache:1.23.1");
-    let result = run(&(coredns("lameduck 5s", "") + &pdb_yaml("kube-system/coredns") + &cache), "");
-    assert_eq!((&result["verdict"], findings(&result)), (&json!("holds"), json!([])));
+    let result =
+        run_result_json(&(coredns_manifests("lameduck 5s", "") + &pdb_yaml("kube-system/coredns") + &cache), "");
+    assert_eq!((&result["verdict"], finding_workloads_and_causes(&result)), (&json!("holds"), json!([])));
 }
 
 #[test]
 fn a_missing_lameduck_period_is_found_and_patched_in_the_corefile() {
-    let cluster = coredns("", "") + &pdb_yaml("kube-system/coredns");
-    assert_eq!(findings(&run(&cluster, "")), json!([["coredns", "short-lameduck"]]));
-    assert!(rollproof("check", &cluster, "").0.contains("(no-lameduck)"));
-    assert!(patch_file(&cluster, "", "configmap-coredns.yaml").contains("lameduck 5s"));
+    let cluster = coredns_manifests("", "") + &pdb_yaml("kube-system/coredns");
+    assert_eq!(finding_workloads_and_causes(&run_result_json(&cluster, "")), json!([["coredns", "short-lameduck"]]));
+    assert!(run_subcommand_on_manifests("check", &cluster, "").0.contains("(no-lameduck)"));
+    assert!(advised_patch_file_text(&cluster, "", "configmap-coredns.yaml").contains("lameduck 5s"));
 }
 
 #[test]
 fn a_dns_outage_fails_callers_and_is_reported_once() {
-    let cluster = coredns("lameduck 5s", QUICK_PROBE) + &web_manifests("");
+    let cluster = coredns_manifests("lameduck 5s", FAST_PROBE_TIMING_YAML) + &web_manifests("");
     let all_at_once = "--strategy kubectl-drain --set strategy.nodes=\"busiest\" --set app.coredns.start_up=\"20s\" \
                        --set app.coredns.replicas=1";
-    let result = run(&cluster, all_at_once);
-    assert_eq!(findings(&result), json!([["coredns", "single-replica"]]));
+    let result = run_result_json(&cluster, all_at_once);
+    assert_eq!(finding_workloads_and_causes(&result), json!([["coredns", "single-replica"]]));
     assert!(result["requests"]["by_app"]["web"]["by_cause"]["dns"].as_u64().unwrap() > 0);
 }
 
@@ -141,10 +150,10 @@ fn grpc_clients_run_out_of_addresses_unless_pods_are_replaced_slowly() {
         let manifests = workload_yaml("StatefulSet", "shop/quotes", spec, "", server)
             + &object_yaml("v1 Service", "shop/quotes", service)
             + &workload_yaml("Deployment", "shop/client", "replicas: 1", "", client);
-        run(&manifests, "--strategy none --set app.quotes.restart_at=\"1m\" --set limits.horizon=\"5m\"")
+        run_result_json(&manifests, "--strategy none --set app.quotes.restart_at=\"1m\" --set limits.horizon=\"5m\"")
     };
     let quick = restart("serviceName: quotes, replicas: 2");
-    assert_eq!(findings(&quick), json!([["quotes", "cached-addresses"]]));
+    assert_eq!(finding_workloads_and_causes(&quick), json!([["quotes", "cached-addresses"]]));
     assert!((1.0..30.0).contains(&longest_outage_secs(&quick)), "{}", longest_outage_secs(&quick));
     assert!(longest_outage_secs(&restart("serviceName: quotes, replicas: 2, minReadySeconds: 60")) < 1.0);
 }
@@ -157,10 +166,10 @@ fn an_address_that_returns_before_the_pod_network_causes_an_outage() {
             + &host_daemon_set_yaml("kube-system/canal", slow)
             + &host_daemon_set_yaml("metallb-system/speaker", &format!("image: quay.io/metallb/speaker:{version}"))
             + &object_yaml("metallb.io/v1beta1 L2Advertisement", "metallb-system/lan", "spec: {}");
-        run(&manifests, "--strategy kured")
+        run_result_json(&manifests, "--strategy kured")
     };
     let old = reboot("v0.13.7");
-    assert_eq!(findings(&old), json!([["web", "l2-early-fail-back"]]));
+    assert_eq!(finding_workloads_and_causes(&old), json!([["web", "l2-early-fail-back"]]));
     assert!(longest_outage_secs(&old) > 15.0);
     assert!(longest_outage_secs(&reboot("v0.13.10")) <= 10.0);
 }
@@ -172,11 +181,11 @@ fn a_lease_holder_without_a_pod_drops_traffic_with_the_local_policy() {
         web_manifests(&format!("type: LoadBalancer, externalTrafficPolicy: {policy}"))
             + &object_yaml("cilium.io/v2alpha1 CiliumL2AnnouncementPolicy", "default/lan", &spec)
     };
-    let warns = |manifests: &str| rollproof("check", manifests, "").0.contains("(l2-without-pod)");
+    let warns = |manifests: &str| run_subcommand_on_manifests("check", manifests, "").0.contains("(l2-without-pod)");
     assert!(warns(&cluster("Local", "")) && !warns(&cluster("Cluster", "")) && !warns(&cluster("Local", "a: b")));
-    let (local, any_node) = (run(&cluster("Local", ""), ""), run(&cluster("Cluster", ""), ""));
-    assert_eq!(findings(&local), json!([["web", "l2-without-pod"]]));
-    assert_eq!(findings(&any_node), json!([["web", "l2-failover"]]));
+    let (local, any_node) = (run_result_json(&cluster("Local", ""), ""), run_result_json(&cluster("Cluster", ""), ""));
+    assert_eq!(finding_workloads_and_causes(&local), json!([["web", "l2-without-pod"]]));
+    assert_eq!(finding_workloads_and_causes(&any_node), json!([["web", "l2-failover"]]));
     assert!(longest_outage_secs(&local) > 30.0 && (10.0..21.0).contains(&longest_outage_secs(&any_node)));
 }
 
@@ -205,7 +214,7 @@ fn each_gateway_implementation_gets_its_data_plane() {
         ("gateway.k8s.aws/alb", "alb-ip"),
         ("example.com/unknown", "gateway:shop/edge"),
     ] {
-        let (scenario, _) = rollproof("import", &web_behind_gateway(controller, ""), "");
+        let (scenario, _) = run_subcommand_on_manifests("import", &web_behind_gateway(controller, ""), "");
         assert!(scenario.contains(expected), "{controller}:\n{scenario}");
         assert_eq!(scenario.contains("[[gap]]"), controller.ends_with("unknown"), "{controller}:\n{scenario}");
     }
@@ -216,17 +225,26 @@ fn envoy_proxies_take_their_replicas_from_the_envoy_proxy_object() {
     let controller = "gateway.envoyproxy.io/gatewayclass-controller";
     let control_plane =
         workload_yaml("Deployment", "gateways/envoy-gateway", "", "", "image: envoyproxy/gateway:v1.5.0");
-    let single = run(&(web_behind_gateway(controller, "") + &control_plane), "");
-    assert_eq!(findings(&single), json!([["envoy-shop-edge", "single-replica"]]));
+    let single = run_result_json(&(web_behind_gateway(controller, "") + &control_plane), "");
+    assert_eq!(finding_workloads_and_causes(&single), json!([["envoy-shop-edge", "single-replica"]]));
 
     let reference = "parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: ha, namespace: gateways}";
     let manifests = web_behind_gateway(controller, reference) + &control_plane;
-    assert!(rollproof("import", &manifests, "").0.contains("gateway:shop/edge"), "the EnvoyProxy is missing");
+    assert!(
+        run_subcommand_on_manifests("import", &manifests, "").0.contains("gateway:shop/edge"),
+        "the EnvoyProxy is missing"
+    );
     let settings = "spec: {provider: {kubernetes: {envoyDeployment: {replicas: 3}, envoyPDB: {minAvailable: 2}, \
                     envoyService: {externalTrafficPolicy: Cluster}}}}";
-    let redundant =
-        run(&(manifests + &object_yaml("gateway.envoyproxy.io/v1alpha1 EnvoyProxy", "gateways/ha", settings)), "");
-    assert!(longest_outage_secs(&redundant) < 1.0 && longest_outage_secs(&single) > 1.0, "{}", findings(&redundant));
+    let redundant = run_result_json(
+        &(manifests + &object_yaml("gateway.envoyproxy.io/v1alpha1 EnvoyProxy", "gateways/ha", settings)),
+        "",
+    );
+    assert!(
+        longest_outage_secs(&redundant) < 1.0 && longest_outage_secs(&single) > 1.0,
+        "{}",
+        finding_workloads_and_causes(&redundant)
+    );
 }
 
 #[test]
@@ -236,7 +254,7 @@ fn cilium_replaces_kube_proxy_only_if_its_configuration_says_so() {
         let manifests = web_manifests("")
             + &host_daemon_set_yaml("kube-system/cilium", "image: quay.io/cilium/cilium:v1.17.0")
             + &object_yaml("v1 ConfigMap", "kube-system/cilium-config", &config);
-        assert!(rollproof("import", &manifests, "").0.contains(addon), "{value}");
-        assert_eq!(run(&manifests, "")["verdict"], "holds");
+        assert!(run_subcommand_on_manifests("import", &manifests, "").0.contains(addon), "{value}");
+        assert_eq!(run_result_json(&manifests, "")["verdict"], "holds");
     }
 }

@@ -1,4 +1,4 @@
-//! Help text, aliases and environment variables.
+//! Tests the CLI's help text, option aliases and environment variables.
 
 #![expect(clippy::unwrap_used, reason = "a panic in a helper fails the test that called it")]
 
@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::common;
 
-const SCENARIO: &str = r#"schema = 1
+const SCENARIO_TOML: &str = r#"schema = 1
 [cluster]
 version = { from = "1.32.0", to = "1.33.0" }
 [[node_pool]]
@@ -26,7 +26,7 @@ name = "kubeadm"
 "#;
 
 /// A Deployment without a preStop hook, and its Service.
-const MANIFESTS: &str = "
+const MANIFESTS_WITHOUT_PRESTOP: &str = "
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: web}
@@ -46,7 +46,7 @@ spec: {selector: {app: web}, ports: [{port: 80}]}
 ";
 
 /// Options that keep a proof to a few runs.
-const SHORT_PROOF: &str = "prove plan.toml --faults 0 --bound 0.5 --seeds 8";
+const SHORT_PROOF_COMMAND: &str = "prove plan.toml --faults 0 --bound 0.5 --seeds 8";
 
 struct CommandOutput {
     code: Option<i32>,
@@ -60,8 +60,8 @@ struct WorkingDir(tempfile::TempDir);
 impl WorkingDir {
     fn new() -> WorkingDir {
         let dir = tempfile::tempdir().unwrap();
-        std::fs::write(dir.path().join("plan.toml"), SCENARIO).unwrap();
-        std::fs::write(dir.path().join("web.yaml"), MANIFESTS).unwrap();
+        std::fs::write(dir.path().join("plan.toml"), SCENARIO_TOML).unwrap();
+        std::fs::write(dir.path().join("web.yaml"), MANIFESTS_WITHOUT_PRESTOP).unwrap();
         WorkingDir(dir)
     }
 
@@ -114,7 +114,7 @@ fn command_and_subcommands(workspace: &WorkingDir, command: &str) -> Vec<String>
 }
 
 /// The arguments of each rollproof invocation in the examples, without pipes and redirections.
-fn examples(help: &str) -> Vec<&str> {
+fn example_arguments(help: &str) -> Vec<&str> {
     let lines = help_section_lines(help, "Examples:").into_iter().map(str::trim);
     let mut found = Vec::new();
     for line in lines.filter(|line| !line.is_empty() && !line.starts_with('#')) {
@@ -125,8 +125,8 @@ fn examples(help: &str) -> Vec<&str> {
     found
 }
 
-/// Whether a command line is valid, without running it. Environment variables are read after parsing, so an invalid one
-/// stops a valid command in time.
+/// Whether a command line parses, without running it. An invalid `ROLLPROOF_COLOR` stops the command after its
+/// arguments are parsed and before it does anything.
 fn is_valid_command_line(workspace: &WorkingDir, line: &str) -> bool {
     let finished = workspace.run(line, &[("COLOR", "invalid")]);
     assert_eq!(finished.code, Some(2), "{line}");
@@ -146,8 +146,8 @@ fn every_help_fits_80_columns_and_has_examples_that_parse() {
         for line in helps.iter().flat_map(|help| help.lines()) {
             assert!(line.chars().count() <= 80, "{command}: {line}");
         }
-        let shown = examples(&helps[0]);
-        assert_eq!(shown, examples(&helps[1]), "{command}");
+        let shown = example_arguments(&helps[0]);
+        assert_eq!(shown, example_arguments(&helps[1]), "{command}");
         assert!(shown.iter().any(|example| example.starts_with(&command)), "{command} has no example");
         for example in shown {
             assert!(is_valid_command_line(&workspace, example), "rollproof {example}");
@@ -196,8 +196,8 @@ fn aliases_print_the_same_as_the_released_names() {
 fn an_invariant_alias_is_stored_under_its_released_name() {
     let workspace = WorkingDir::new();
     for (dir, option) in [("alias", "--invariants PDB,quorum"), ("released", "--laws budget,etcd-quorum")] {
-        workspace.stdout(&format!("{SHORT_PROOF} {option} --out {dir}"), &[]);
-        workspace.stdout(&format!("{SHORT_PROOF} {option} --out {dir} --shard 1/2"), &[]);
+        workspace.stdout(&format!("{SHORT_PROOF_COMMAND} {option} --out {dir}"), &[]);
+        workspace.stdout(&format!("{SHORT_PROOF_COMMAND} {option} --out {dir} --shard 1/2"), &[]);
     }
     for file in ["certificate.json", "result.json", "part.json"] {
         assert_eq!(
@@ -298,7 +298,7 @@ fn shards_record_the_environment_and_merge_ignores_it() {
     let recorded = [("SET", "app.web.replicas=3"), ("LOAD", "2")];
     let other = [("SET", "no_such_key=1"), ("LOAD", "lots"), ("STRATEGY", "kops"), ("SEEDS", "x"), ("WRITE", "junit")];
     for (dir, line) in
-        [("proof", SHORT_PROOF), ("comparison", "compare plan.toml --vary app.web.pre_stop=0s,5s --seeds 4")]
+        [("proof", SHORT_PROOF_COMMAND), ("comparison", "compare plan.toml --vary app.web.pre_stop=0s,5s --seeds 4")]
     {
         for shard in ["1/2", "2/2"] {
             workspace.stdout(&format!("{line} --shard {shard} --out {dir}"), &recorded);
@@ -316,11 +316,11 @@ fn shards_record_the_environment_and_merge_ignores_it() {
 fn advise_patches_manifests_read_from_stdin() {
     let workspace = WorkingDir::new();
     workspace.stdout("advise web.yaml --seeds 2 --patch from-file", &[]);
-    let piped = workspace.run_with_stdin("advise - --seeds 2 --patch from-stdin", &[], MANIFESTS);
+    let piped = workspace.run_with_stdin("advise - --seeds 2 --patch from-stdin", &[], MANIFESTS_WITHOUT_PRESTOP);
     assert_eq!(piped.code, Some(0), "{}", piped.stderr);
     let patch = workspace.read_first_file_named("from-stdin", "deployment-web.yaml").unwrap();
     assert!(patch.contains("preStop"), "{patch}");
     assert_eq!(Some(patch), workspace.read_first_file_named("from-file", "deployment-web.yaml"));
-    let refused = workspace.run_with_stdin("advise - --patch refused", &[], SCENARIO);
+    let refused = workspace.run_with_stdin("advise - --patch refused", &[], SCENARIO_TOML);
     assert!(refused.code == Some(2) && refused.stderr.contains("the input is a scenario"), "{}", refused.stderr);
 }

@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 
 use crate::common::{finished, load};
 
-const LOSSY_OVERRIDES: [&str; 2] = ["app.web.pre_stop=\"0s\"", "app.web.on_sigterm=\"exit\""];
+const REQUEST_DROPPING_OVERRIDES: [&str; 2] = ["app.web.pre_stop=\"0s\"", "app.web.on_sigterm=\"exit\""];
 
 fn render_page(name: &str, overrides: &[&str], seed: u64) -> String {
     let finished = finished(&load(name, overrides), seed, true);
@@ -24,8 +24,8 @@ fn embedded_data(page: &str) -> Json {
 
 #[test]
 fn replay_page_is_self_contained_and_deterministic() {
-    let first = render_page("book-ch18", &LOSSY_OVERRIDES, 2);
-    assert!(first == render_page("book-ch18", &LOSSY_OVERRIDES, 2));
+    let first = render_page("book-ch18", &REQUEST_DROPPING_OVERRIDES, 2);
+    assert!(first == render_page("book-ch18", &REQUEST_DROPPING_OVERRIDES, 2));
     let namespaces = ["http://www.w3.org/2000/svg", "http://www.w3.org/1999/xlink"];
     let rest = namespaces.iter().fold(first.clone(), |text, namespace| text.replace(namespace, ""));
     for asks in ["http:", "https:", "src=", "@import", "url(", "fetch(", "XMLHttpRequest", "innerHTML ="] {
@@ -36,7 +36,7 @@ fn replay_page_is_self_contained_and_deterministic() {
 
 #[test]
 fn replay_data_is_in_time_order_and_causes_precede_effects() {
-    let data = embedded_data(&render_page("book-ch18", &LOSSY_OVERRIDES, 2));
+    let data = embedded_data(&render_page("book-ch18", &REQUEST_DROPPING_OVERRIDES, 2));
     let times = |key: &str| -> Vec<f64> {
         data[key].as_array().expect("a list").iter().filter_map(|one| one[0].as_f64()).collect()
     };

@@ -1,4 +1,4 @@
-//! `advise --patch`: the verdict is that of the written patch, and the report says how to apply it.
+//! Tests `advise --patch`: the verdict applies to the written patch, and the report says how to apply the patch.
 
 #![expect(clippy::unwrap_used, reason = "a panic in a helper fails the test that called it")]
 
@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use crate::common;
 
 /// A workload whose only problem is a missing preStop hook.
-const WEB: &str = "
+const WEB_WITHOUT_PRESTOP_YAML: &str = "
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: web, namespace: shop}
@@ -57,8 +57,8 @@ fn run_advise(files: &[(&str, &str)], arguments: &str) -> (Option<i32>, String) 
 
 #[test]
 fn a_change_that_is_not_in_the_patch_does_not_count_for_its_verdict() {
-    let hooked =
-        WEB.replace("image: nginx,", "image: nginx, lifecycle: {preStop: {exec: {command: [/wait-shutdown]}}},");
+    let hooked = WEB_WITHOUT_PRESTOP_YAML
+        .replace("image: nginx,", "image: nginx, lifecycle: {preStop: {exec: {command: [/wait-shutdown]}}},");
     let files = [("web.yaml", hooked.as_str())];
     let (code, text) = run_advise(&files, "web.yaml --patch fixes");
     assert!(code == Some(1) && text.starts_with("✗ REFUTED with the patch alone"), "{text}");
@@ -79,15 +79,15 @@ fn a_change_that_is_not_in_the_patch_does_not_count_for_its_verdict() {
 
 #[test]
 fn suggested_apply_commands_match_the_kind_of_input() {
-    let dump = WEB.replace("namespace: shop}", "namespace: shop, uid: a1}");
+    let dump = WEB_WITHOUT_PRESTOP_YAML.replace("namespace: shop}", "namespace: shop, uid: a1}");
     for (files, input, command) in [
         (
-            &[("web.yaml", WEB)][..],
+            &[("web.yaml", WEB_WITHOUT_PRESTOP_YAML)][..],
             "web.yaml",
             "kustomize create --resources web.yaml\n    kustomize edit add component fixes\n",
         ),
         (
-            &[("k8s/web.yaml", WEB), ("k8s/kustomization.yaml", "resources: [web.yaml]")],
+            &[("k8s/web.yaml", WEB_WITHOUT_PRESTOP_YAML), ("k8s/kustomization.yaml", "resources: [web.yaml]")],
             "k8s",
             "cd k8s\n    kustomize edit add component ../fixes\n",
         ),
@@ -104,7 +104,7 @@ fn suggested_apply_commands_match_the_kind_of_input() {
 
 #[test]
 fn kustomize_component_can_be_built_without_the_manifests() {
-    let imported = import(&Files::of_text("web.yaml", WEB).unwrap(), &Options::default()).unwrap();
+    let imported = import(&Files::of_text("web.yaml", WEB_WITHOUT_PRESTOP_YAML).unwrap(), &Options::default()).unwrap();
     let scenario = Scenario::from_toml(&imported.scenario).unwrap();
     let stop = AtomicBool::new(false);
     let mut work = Work { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
@@ -121,7 +121,7 @@ fn kustomize_component_can_be_built_without_the_manifests() {
 
 #[test]
 fn timed_out_patch_verification_reports_its_seed_count_and_keeps_a_refutation() {
-    let (files, options) = (Files::of_text("web.yaml", WEB).unwrap(), Options::default());
+    let (files, options) = (Files::of_text("web.yaml", WEB_WITHOUT_PRESTOP_YAML).unwrap(), Options::default());
     let scenario = Scenario::from_toml(&import(&files, &options).unwrap().scenario).unwrap();
     let (stop, stages) = (AtomicBool::new(false), std::sync::Mutex::new(Vec::new()));
     let progress = |stage: &str, _, total| stages.lock().unwrap().push((stage.to_owned(), total));

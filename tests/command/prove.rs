@@ -139,18 +139,18 @@ fn proof_is_identical_for_any_number_of_threads() {
 /// A proof's progress journal that stores finished batches of simulation runs and sets the stop flag after `after` of
 /// them.
 struct StoppingJournal<'s> {
-    kept: Vec<(String, Tally)>,
-    after: usize,
+    finished_batches: Vec<(String, Tally)>,
+    stop_after_batches: usize,
     stop: &'s AtomicBool,
 }
 
 impl Journal for StoppingJournal<'_> {
     fn known(&self, batch: &str) -> Option<Tally> {
-        self.kept.iter().find(|(name, _)| name == batch).map(|(_, tally)| tally.clone())
+        self.finished_batches.iter().find(|(name, _)| name == batch).map(|(_, tally)| tally.clone())
     }
     fn keep(&mut self, batch: &str, tally: &Tally) -> Result<(), String> {
-        self.kept.push((batch.to_owned(), tally.clone()));
-        if self.kept.len() == self.after {
+        self.finished_batches.push((batch.to_owned(), tally.clone()));
+        if self.finished_batches.len() == self.stop_after_batches {
             self.stop.store(true, Ordering::Relaxed);
         }
         Ok(())
@@ -163,7 +163,7 @@ fn a_proof_that_was_stopped_and_resumed_gives_the_same_bytes() {
     let whole = run_proof(&plan, &ask);
     for after in 1..whole.batches.len() {
         let stop = AtomicBool::new(false);
-        let mut journal = StoppingJournal { kept: Vec::new(), after, stop: &stop };
+        let mut journal = StoppingJournal { finished_batches: Vec::new(), stop_after_batches: after, stop: &stop };
         let mut work = Work { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut journal };
         assert!(matches!(prove(&plan, &ask, &mut work), Err(Failed::Stopped)), "after {after} batches");
         stop.store(false, Ordering::Relaxed);
@@ -520,7 +520,7 @@ fn fail_fast_stops_at_the_first_refuting_batch_and_verifies() {
 }
 
 #[test]
-fn fail_fast_tries_the_worst_kinds_first_and_leaves_out_none() {
+fn fail_fast_tries_the_worst_fault_kinds_first_and_skips_none() {
     let ask = Ask { seeds: 1, ..proof_request(1, &["etcd-slow-disk", "node-flapping"], &["etcd-quorum"]) };
     let hurried = |plan| {
         prove_with_search_mode(&plan, &ask, Manner { fail_fast: true, ..Manner::default() }).stages.remove(1).tally

@@ -16,33 +16,33 @@ zones = 3
 name = "kops-1.15"
 "#;
 
-fn command(folder: &Path, arguments: &str) -> Command {
+fn rollproof_command_in(folder: &Path, arguments: &str) -> Command {
     let mut command = common::rollproof();
     std::fs::write(folder.join("masters.toml"), CONTROL_PLANE_SCENARIO).expect("there is room");
     command.args(arguments.split(' ')).current_dir(folder);
     command
 }
 
-fn output(folder: &Path, arguments: &str) -> Output {
-    command(folder, arguments).output().expect("it starts")
+fn run_rollproof_in(folder: &Path, arguments: &str) -> Output {
+    rollproof_command_in(folder, arguments).output().expect("it starts")
 }
 
 fn utf8_text(bytes: &[u8]) -> String {
     String::from_utf8(bytes.to_vec()).expect("output is UTF-8")
 }
 
-const QUORUM: &str = "prove masters.toml --laws etcd-quorum --bound 0.1 --seeds 50";
+const QUORUM_PROOF_COMMAND: &str = "prove masters.toml --laws etcd-quorum --bound 0.1 --seeds 50";
 
 #[test]
 fn prove_exit_code_reflects_the_verdict_or_error() {
     let folder = tempfile::tempdir().expect("there is room");
-    let ends = |arguments: &str| output(folder.path(), arguments).status.code();
-    assert_eq!(ends(&format!("{QUORUM} --faults 0")), Some(0));
-    assert_eq!(ends(&format!("{QUORUM} --kinds etcd-member-stop")), Some(1));
+    let ends = |arguments: &str| run_rollproof_in(folder.path(), arguments).status.code();
+    assert_eq!(ends(&format!("{QUORUM_PROOF_COMMAND} --faults 0")), Some(0));
+    assert_eq!(ends(&format!("{QUORUM_PROOF_COMMAND} --kinds etcd-member-stop")), Some(1));
     assert_eq!(ends("prove masters.toml --faults 0 --seeds 3"), Some(3));
     std::fs::write(folder.path().join("file"), "").expect("there is room");
-    assert_eq!(ends(&format!("{QUORUM} --faults 0 --out file")), Some(5));
-    let slip = output(folder.path(), "prove masters.toml --kinds etcd-member-stopp");
+    assert_eq!(ends(&format!("{QUORUM_PROOF_COMMAND} --faults 0 --out file")), Some(5));
+    let slip = run_rollproof_in(folder.path(), "prove masters.toml --kinds etcd-member-stopp");
     assert_eq!(slip.status.code(), Some(2));
     assert!(utf8_text(&slip.stderr).contains("did you mean `etcd-member-stop`?"), "{}", utf8_text(&slip.stderr));
     assert_eq!(ends("prove masters.toml --laws quorun"), Some(2));
@@ -51,18 +51,18 @@ fn prove_exit_code_reflects_the_verdict_or_error() {
 #[test]
 fn refuted_proof_can_be_replayed_verified_and_explained() {
     let folder = tempfile::tempdir().expect("there is room");
-    let proof = output(folder.path(), &format!("{QUORUM} --kinds etcd-member-stop"));
+    let proof = run_rollproof_in(folder.path(), &format!("{QUORUM_PROOF_COMMAND} --kinds etcd-member-stop"));
     let page = utf8_text(&proof.stdout);
     assert!(page.starts_with("✗ REFUTED: masters"), "{page}");
     assert!(page.lines().all(|line| line.chars().count() <= 80), "{page}");
     let (_, words) = page.split_once("reproduce: ").expect("it says how to see it again");
     let words = words.replace("\\\n", "").replace("rollproof ", "");
-    assert_eq!(output(folder.path(), words.trim()).status.code(), Some(1), "{words}");
+    assert_eq!(run_rollproof_in(folder.path(), words.trim()).status.code(), Some(1), "{words}");
     let home = words.split(' ').nth(1).and_then(|file| Path::new(file).parent()).expect("a folder").to_owned();
     let home = home.to_string_lossy();
-    let verified = output(folder.path(), &format!("verify {home}/certificate.json --every 2"));
+    let verified = run_rollproof_in(folder.path(), &format!("verify {home}/certificate.json --every 2"));
     assert_eq!(verified.status.code(), Some(0), "{}", utf8_text(&verified.stdout));
-    let chain = utf8_text(&output(folder.path(), &format!("explain {home}")).stdout);
+    let chain = utf8_text(&run_rollproof_in(folder.path(), &format!("explain {home}")).stdout);
     assert!(chain.contains("etcd-member-stop") && chain.contains("[etcd documentation"), "{chain}");
     assert!(!chain.contains("limit"), "its horizon is short, which explains nothing: {chain}");
 }
@@ -71,15 +71,15 @@ fn refuted_proof_can_be_replayed_verified_and_explained() {
 fn failure_probability_is_reported_and_its_certificate_verifies() {
     let folder = tempfile::tempdir().expect("there is room");
     let asked = "prove masters.toml --kinds etcd-member-stop --bound 0.05 --seeds 200 --faults-per-hour 0.5";
-    let page = utf8_text(&output(folder.path(), asked).stdout);
+    let page = utf8_text(&run_rollproof_in(folder.path(), asked).stdout);
     assert!(page.contains("\nFAILURE PROBABILITY  ") && page.lines().all(|line| line.chars().count() <= 80), "{page}");
     let (_, words) = page.split_once("reproduce: ").expect("one fault refutes it");
     let words = words.replace("\\\n", "");
     let home = words.split(' ').nth(2).and_then(|file| Path::new(file).parent()).expect("a folder").to_owned();
-    let verified = output(folder.path(), &format!("verify {}/certificate.json", home.to_string_lossy()));
+    let verified = run_rollproof_in(folder.path(), &format!("verify {}/certificate.json", home.to_string_lossy()));
     assert_eq!(verified.status.code(), Some(0), "{}", utf8_text(&verified.stdout));
     for wrong in [asked.replace("0.5", "-1"), format!("{asked} --faults 0")] {
-        assert_eq!(output(folder.path(), &wrong).status.code(), Some(2), "{wrong}");
+        assert_eq!(run_rollproof_in(folder.path(), &wrong).status.code(), Some(2), "{wrong}");
     }
 }
 
@@ -87,8 +87,11 @@ fn failure_probability_is_reported_and_its_certificate_verifies() {
 fn interrupted_proof_exits_130_and_keeps_finished_batches() {
     let folder = tempfile::tempdir().expect("there is room");
     let long = "prove masters.toml --faults 0 --bound 0.000001 --seeds 100000000";
-    let mut child =
-        command(folder.path(), long).stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("it starts");
+    let mut child = rollproof_command_in(folder.path(), long)
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .spawn()
+        .expect("it starts");
     let finished = || {
         let names = std::fs::read_dir(folder.path().join("output/masters")).into_iter().flatten().flatten();
         let states = names.filter_map(|home| std::fs::read_to_string(home.path().join("state.jsonl")).ok());
@@ -105,7 +108,7 @@ fn interrupted_proof_exits_130_and_keeps_finished_batches() {
 }
 
 /// The checksum of a line of `state.jsonl`: 32-bit FNV-1a.
-fn checksum(text: &str) -> String {
+fn journal_line_checksum(text: &str) -> String {
     format!("{:08x}", text.bytes().fold(0x811c_9dc5_u32, |h, b| (h ^ u32::from(b)).wrapping_mul(0x0100_0193)))
 }
 
@@ -118,19 +121,19 @@ fn result_folder(folder: &Path, output: &str) -> PathBuf {
 #[test]
 fn irreproducible_saved_batch_is_an_internal_error_naming_seed_and_faults() {
     let folder = tempfile::tempdir().expect("there is room");
-    let arguments = format!("{QUORUM} --kinds etcd-member-stop");
-    assert_eq!(output(folder.path(), &arguments).status.code(), Some(1));
+    let arguments = format!("{QUORUM_PROOF_COMMAND} --kinds etcd-member-stop");
+    assert_eq!(run_rollproof_in(folder.path(), &arguments).status.code(), Some(1));
     let path = result_folder(folder.path(), "output").join("state.jsonl");
     let state = std::fs::read_to_string(&path).expect("it is there");
     let forged = state.lines().map(|line| match line.split_once(' ') {
         Some((sum, text)) if sum.len() == 8 => {
             let text = text.replace("\"law\":\"etcd-quorum\"", "\"law\":\"version-skew\"");
-            format!("{} {text}\n", checksum(&text))
+            format!("{} {text}\n", journal_line_checksum(&text))
         }
         _ => format!("{line}\n"),
     });
     std::fs::write(&path, forged.collect::<String>()).expect("it can be written");
-    let ended = output(folder.path(), &arguments);
+    let ended = run_rollproof_in(folder.path(), &arguments);
     let told = utf8_text(&ended.stderr);
     assert_eq!(ended.status.code(), Some(70), "{told}");
     assert!(told.contains("seed 1") && told.contains("etcd-member-stop") && ended.stdout.is_empty(), "{told}");
@@ -139,14 +142,17 @@ fn irreproducible_saved_batch_is_an_internal_error_naming_seed_and_faults() {
 #[test]
 fn forged_counterexample_fails_verification_at_any_sampling_rate() {
     let folder = tempfile::tempdir().expect("there is room");
-    assert_eq!(output(folder.path(), &format!("{QUORUM} --kinds etcd-member-stop")).status.code(), Some(1));
+    assert_eq!(
+        run_rollproof_in(folder.path(), &format!("{QUORUM_PROOF_COMMAND} --kinds etcd-member-stop")).status.code(),
+        Some(1)
+    );
     let path = result_folder(folder.path(), "output").join("certificate.json");
     let sound = std::fs::read_to_string(&path).expect("it is there");
     let forged = sound.replace("\"law\": \"etcd-quorum\"", "\"law\": \"version-skew\"");
     assert_ne!(sound, forged);
     std::fs::write(folder.path().join("forged.json"), forged).expect("it can be written");
     for every in ["1", "2", "100"] {
-        let ended = output(folder.path(), &format!("verify forged.json --every {every}"));
+        let ended = run_rollproof_in(folder.path(), &format!("verify forged.json --every {every}"));
         assert_eq!(
             ended.status.code(),
             Some(1),
@@ -159,10 +165,11 @@ fn forged_counterexample_fails_verification_at_any_sampling_rate() {
 
 #[test]
 fn a_proof_gives_the_same_bytes_for_any_number_of_threads_and_after_a_kill() {
-    const LONG: &str = "prove masters.toml --laws etcd-quorum --kinds scheduler-crash --bound 0.01 -o json";
+    const LONG_PROOF_COMMAND: &str =
+        "prove masters.toml --laws etcd-quorum --kinds scheduler-crash --bound 0.01 -o json";
     let folder = tempfile::tempdir().expect("there is room");
     let proved = |out: &str, jobs: u32| {
-        let ended = output(folder.path(), &format!("{LONG} --out {out} --jobs {jobs}"));
+        let ended = run_rollproof_in(folder.path(), &format!("{LONG_PROOF_COMMAND} --out {out} --jobs {jobs}"));
         assert_eq!(ended.status.code(), Some(0), "{}", utf8_text(&ended.stderr));
         let home = result_folder(folder.path(), out);
         let bytes = |name: &str| std::fs::read(home.join(name)).expect("it is written");
@@ -172,7 +179,7 @@ fn a_proof_gives_the_same_bytes_for_any_number_of_threads_and_after_a_kill() {
     for jobs in [2, 8] {
         assert_eq!(proved(&format!("with-{jobs}"), jobs), whole, "{jobs} threads");
     }
-    let mut child = command(folder.path(), &format!("{LONG} --out killed --jobs 2"));
+    let mut child = rollproof_command_in(folder.path(), &format!("{LONG_PROOF_COMMAND} --out killed --jobs 2"));
     let mut child = child.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("it starts");
     let finished = || {
         let homes = std::fs::read_dir(folder.path().join("killed/masters")).into_iter().flatten().flatten();
@@ -200,7 +207,7 @@ fn comparisons_with_different_inputs_get_separate_folders() {
     let folder = tempfile::tempdir().expect("there is room");
     for what in ["3,5 --seeds 4", "3,5 --seeds 8", "1,3 --seeds 4", "3,5 --seeds 4"] {
         let arguments = format!("compare masters.toml --vary cluster.control_plane.replicas={what}");
-        assert_eq!(output(folder.path(), &arguments).status.code(), Some(0));
+        assert_eq!(run_rollproof_in(folder.path(), &arguments).status.code(), Some(0));
     }
     let homes = std::fs::read_dir(folder.path().join("output/masters")).expect("it is there").flatten();
     assert_eq!(homes.count(), 3, "the fourth is the first again");
@@ -210,7 +217,7 @@ fn comparisons_with_different_inputs_get_separate_folders() {
 fn two_plans_are_compared_on_the_same_seeds() {
     let folder = tempfile::tempdir().expect("there is room");
     let vary = "compare masters.toml --vary cluster.control_plane.replicas=3,5 --seeds 8";
-    let found = output(folder.path(), vary);
+    let found = run_rollproof_in(folder.path(), vary);
     let page = utf8_text(&found.stdout);
     assert_eq!(found.status.code(), Some(0), "{}", utf8_text(&found.stderr));
     assert!(page.lines().all(|line| line.chars().count() <= 80), "{page}");
@@ -218,14 +225,14 @@ fn two_plans_are_compared_on_the_same_seeds() {
     let drawn = folder.path().join("output/masters");
     let homes = std::fs::read_dir(drawn).expect("a folder").flatten();
     assert!(homes.map(|home| home.path().join("compare.png")).any(|file| file.is_file()));
-    assert_eq!(output(folder.path(), "compare masters.toml --strategies kops").status.code(), Some(2));
+    assert_eq!(run_rollproof_in(folder.path(), "compare masters.toml --strategies kops").status.code(), Some(2));
 }
 
 #[test]
 fn merged_proof_shards_equal_an_unsharded_proof() {
     let folder = tempfile::tempdir().expect("there is room");
-    let ask = format!("{QUORUM} --kinds core");
-    let ends = |arguments: &str| output(folder.path(), arguments);
+    let ask = format!("{QUORUM_PROOF_COMMAND} --kinds core");
+    let ends = |arguments: &str| run_rollproof_in(folder.path(), arguments);
     for part in ["1/3", "3/3"] {
         assert_eq!(ends(&format!("{ask} --shard {part} --out parts")).status.code(), Some(0));
     }

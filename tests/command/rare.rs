@@ -9,14 +9,14 @@ use rollproof::scenario::{self, Scenario};
 
 use crate::common::run;
 
-/// One hour without an upgrade, in which each etcd member crashes once per `every` on average and stays down for
-/// `lasting`.
-fn etcd_crash_scenario(masters: u32, every: &str, lasting: &str) -> Scenario {
+/// One hour without an upgrade, in which each etcd member crashes once per `mean_crash_interval` on average and stays down for
+/// `downtime`.
+fn etcd_crash_scenario(control_plane_nodes: u32, mean_crash_interval: &str, downtime: &str) -> Scenario {
     let text = format!(
         r#"
 schema = 1
 cluster.version = {{ from = "1.27.3", to = "1.27.3" }}
-cluster.control_plane.replicas = {masters}
+cluster.control_plane.replicas = {control_plane_nodes}
 strategy.name = "none"
 objective = {{ max_lost = "any", max_exposed = "any", quorum_breaks = "any", completion = "may-stop-safely" }}
 limits = {{ horizon = "1h" }}
@@ -28,8 +28,8 @@ count = 1
 [[fault]]
 kind = "etcd-member-stop"
 target = "each"
-every = "{every}"
-lasting = "{lasting}"
+every = "{mean_crash_interval}"
+lasting = "{downtime}"
 "#
     );
     scenario::parse("crashing", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"))

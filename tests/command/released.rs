@@ -109,7 +109,7 @@ fn a_lab_that_was_started_with_the_last_release_still_checks() {
 }
 
 #[test]
-fn a_baseline_without_flaws_and_residual_risks_still_accepts_its_refuted_plan() {
+fn an_old_baseline_without_risk_fields_still_accepts_its_known_failure() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let baseline = fixture_path("quorum-baseline.json");
     let command = "prove book-ch18 --kinds etcd-member-stop --laws etcd-quorum --bound 0.1 --baseline";

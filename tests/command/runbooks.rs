@@ -13,8 +13,8 @@ use serde_json::Value as Json;
 
 use crate::common;
 
-const BOOK: &str = include_str!("../../scenarios/runbooks/book-ch18.sh");
-const KUBEADM: &str = include_str!("../../scenarios/runbooks/kubeadm.sh");
+const BOOK_CH18_RUNBOOK: &str = include_str!("../../scenarios/runbooks/book-ch18.sh");
+const KUBEADM_RUNBOOK: &str = include_str!("../../scenarios/runbooks/kubeadm.sh");
 
 fn rollproof_in(folder: &Path, arguments: &str, stdin: &str) -> Output {
     let mut command = common::rollproof();
@@ -25,13 +25,13 @@ fn rollproof_in(folder: &Path, arguments: &str, stdin: &str) -> Output {
     child.wait_with_output().expect("rollproof exits")
 }
 
-fn folder_with(runbook: &str) -> tempfile::TempDir {
+fn temp_dir_with_runbook(runbook: &str) -> tempfile::TempDir {
     let folder = tempfile::tempdir().expect("a temporary directory");
     fs::write(folder.path().join("r.sh"), runbook).expect("the runbook is written");
     folder
 }
 
-fn json(output: &Output) -> Json {
+fn parse_stdout_json(output: &Output) -> Json {
     serde_json::from_slice(&output.stdout).expect("stdout is JSON")
 }
 
@@ -46,8 +46,8 @@ fn file_and_line_of(runbook: &str, needle: &str) -> String {
 }
 
 #[test]
-fn the_built_in_runbooks_hold() {
-    for text in [BOOK, KUBEADM] {
+fn built_in_runbooks_succeed_without_findings_or_lost_requests() {
+    for text in [BOOK_CH18_RUNBOOK, KUBEADM_RUNBOOK] {
         let scenario = common::load("book-ch18", &[]).with_runbook("r.sh", text).unwrap();
         for seed in 1..=5 {
             let outcome = scenario.run(seed).unwrap();
@@ -60,11 +60,11 @@ fn the_built_in_runbooks_hold() {
 #[test]
 fn common_mistakes_are_reported_at_their_line() {
     for (runbook, line, fix) in [
-        (without_lines_containing(KUBEADM, "kubectl drain"), "restart kubelet", "kubectl drain workers-1"),
-        (BOOK.replace("Node --yes", "Node --yes --cloudonly"), "--cloudonly", "drain each node"),
-        (KUBEADM.replace("=1.15.7", "=1.16.4"), "upgrade apply", "to 1.15 first"),
-        (without_lines_containing(KUBEADM, "kubeadm upgrade"), "restart kubelet", "before any kubelet"),
-        (without_lines_containing(KUBEADM, "kubectl uncordon"), "kubectl drain", "kubectl uncordon"),
+        (without_lines_containing(KUBEADM_RUNBOOK, "kubectl drain"), "restart kubelet", "kubectl drain workers-1"),
+        (BOOK_CH18_RUNBOOK.replace("Node --yes", "Node --yes --cloudonly"), "--cloudonly", "drain each node"),
+        (KUBEADM_RUNBOOK.replace("=1.15.7", "=1.16.4"), "upgrade apply", "to 1.15 first"),
+        (without_lines_containing(KUBEADM_RUNBOOK, "kubeadm upgrade"), "restart kubelet", "before any kubelet"),
+        (without_lines_containing(KUBEADM_RUNBOOK, "kubectl uncordon"), "kubectl drain", "kubectl uncordon"),
     ] {
         let scenario = common::load("book-ch18", &[]).with_runbook("r.sh", &runbook).unwrap();
         let (findings, location) = (scenario.run(1).unwrap().findings, Some(file_and_line_of(&runbook, line)));
@@ -74,7 +74,8 @@ fn common_mistakes_are_reported_at_their_line() {
 
 #[test]
 fn unsupported_lines_exit_2_and_nothing_is_executed() {
-    let folder = folder_with("rm r.sh\ncurl -o made file:///dev/null\necho a | tee made\necho $(touch made)\n");
+    let folder =
+        temp_dir_with_runbook("rm r.sh\ncurl -o made file:///dev/null\necho a | tee made\necho $(touch made)\n");
     let output = rollproof_in(folder.path(), "run book-ch18 --runbook r.sh", "");
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(2), "{stderr}");
@@ -84,11 +85,15 @@ fn unsupported_lines_exit_2_and_nothing_is_executed() {
 
 #[test]
 fn a_saved_session_gives_the_same_figures_as_a_run() {
-    let folder = folder_with("");
+    let folder = temp_dir_with_runbook("");
     let typed = "kubectl drain workers-9\nkubectl cordon workers-2\nundo\nfault node-power-off workers-1 lasting=1m\n\
                  sleep 5m\nsave saved.sh\n";
     let shell = rollproof_in(folder.path(), "shell book-ch18 --to 1.14.10 --seed 3", typed);
-    let run = json(&rollproof_in(folder.path(), "run book-ch18 --to 1.14.10 --seed 3 --runbook saved.sh -o json", ""));
+    let run = parse_stdout_json(&rollproof_in(
+        folder.path(),
+        "run book-ch18 --to 1.14.10 --seed 3 --runbook saved.sh -o json",
+        "",
+    ));
     let exit_codes: Vec<&Json> =
         run["upgrade"]["commands"].as_array().unwrap().iter().map(|c| &c["exit_code"]).collect();
     assert_eq!(exit_codes, [1, 0, 0]);
@@ -99,21 +104,21 @@ fn a_saved_session_gives_the_same_figures_as_a_run() {
 
 #[test]
 fn a_saved_scenario_does_not_need_the_runbook_file() {
-    let scenario = common::load("book-ch18", &[]).with_runbook("r.sh", KUBEADM).unwrap();
+    let scenario = common::load("book-ch18", &[]).with_runbook("r.sh", KUBEADM_RUNBOOK).unwrap();
     let saved = rollproof::scenario::parse("saved.toml", &rollproof::scenario::document(&scenario), &[], None).unwrap();
     assert_eq!(common::run(&saved, 2).upgrade.commands, common::run(&scenario, 2).upgrade.commands);
 }
 
 #[test]
 fn a_runbook_works_on_manifests() {
-    let folder = folder_with("kubectl get pods -A\n");
+    let folder = temp_dir_with_runbook("kubectl get pods -A\n");
     let shop = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/shop/web.yaml");
     fs::copy(shop, folder.path().join("web.yaml")).unwrap();
-    let run = json(&rollproof_in(folder.path(), "run web.yaml --runbook r.sh -o json", ""));
+    let run = parse_stdout_json(&rollproof_in(folder.path(), "run web.yaml --runbook r.sh -o json", ""));
     assert!(run["upgrade"]["commands"][0]["output"].as_str().unwrap().contains("web-0"), "{run}");
 }
 
-const COMMANDS: [&str; 14] = [
+const SAMPLE_RUNBOOK_COMMANDS: [&str; 14] = [
     "kubectl drain workers-1 --timeout=1m",
     "kubectl drain workers-2 master-1 --disable-eviction",
     "kubectl uncordon workers-1",
@@ -129,7 +134,7 @@ const COMMANDS: [&str; 14] = [
     "fault node-power-off master-2 lasting=2m",
     "sleep 45",
 ];
-const FRAGMENTS: [&str; 20] = [
+const SHELL_SYNTAX_FRAGMENTS: [&str; 20] = [
     "for", "x", "in", "do", "done", ";", "\n", "'", "\"", "\\", "$x", "${", "&&", "||", "true", "ssh", "exit", "é",
     "#", "x=1",
 ];
@@ -138,7 +143,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 48, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
     #[test]
-    fn any_order_of_commands_is_simulated(commands in vec(select(&COMMANDS[..]), 1..7)) {
+    fn any_order_of_commands_is_simulated(commands in vec(select(&SAMPLE_RUNBOOK_COMMANDS[..]), 1..7)) {
         let text: String = commands.iter().flat_map(|command| [command, " || true\n"]).collect();
         let outcome = common::run(&common::load("book-ch18", &[]).with_runbook("r.sh", &text).unwrap(), 1);
         common::assert_conserved(&outcome);
@@ -146,7 +151,7 @@ proptest! {
     }
 
     #[test]
-    fn any_text_is_accepted_or_refused_with_a_line(words in vec(select(&FRAGMENTS[..]), 0..12)) {
+    fn any_text_is_accepted_or_refused_with_a_line(words in vec(select(&SHELL_SYNTAX_FRAGMENTS[..]), 0..12)) {
         if let Err(refused) = common::load("book-ch18", &[]).with_runbook("r.sh", &words.join(" ")) {
             prop_assert!(refused.to_string().contains("r.sh:"), "{refused}");
         }
@@ -154,7 +159,7 @@ proptest! {
 }
 
 #[test]
-fn a_runbook_does_not_pass_by_skipping_what_it_cannot_simulate_or_the_control_plane() {
+fn runbook_that_skips_unsimulated_commands_or_the_control_plane_does_not_pass() {
     let workers_only = "for n in workers-1 workers-2 workers-3; do\nkubectl drain $n --ignore-daemonsets\n\
                         ssh $n 'sudo apt-get install -y kubelet=1.14.12-* && sudo systemctl restart kubelet'\n\
                         sleep 60\nkubectl uncordon $n\ndone\n";
@@ -163,10 +168,10 @@ fn a_runbook_does_not_pass_by_skipping_what_it_cannot_simulate_or_the_control_pl
         ("kubectl delete pod web-7d9f-abcde --ignore-not-found\n", "1.14.10", "numbered"),
         (workers_only, "1.14.12", "master-1"),
     ] {
-        let folder = folder_with(runbook);
+        let folder = temp_dir_with_runbook(runbook);
         let arguments = format!("run book-ch18 --to {version} --runbook r.sh --no-out -o json");
         let output = rollproof_in(folder.path(), &arguments, "");
-        let upgrade = &json(&output)["upgrade"];
+        let upgrade = &parse_stdout_json(&output)["upgrade"];
         assert_eq!(output.status.code(), Some(1), "{runbook}");
         assert!(upgrade["blocker"].as_str().unwrap().contains(blocker), "{}", upgrade["blocker"]);
     }

@@ -1,4 +1,4 @@
-//! A verdict states its scope: what was not simulated (gaps), what was assumed, `--accept` and `--strict`.
+//! Tests that a verdict lists unsimulated input and assumed values, and the `--accept` and `--strict` options.
 
 use std::path::PathBuf;
 
@@ -9,7 +9,7 @@ use serde_json::{Value as Json, json};
 use crate::common;
 
 /// A scenario that holds: two replicas on two nodes, with a PodDisruptionBudget.
-const PLAN: &str = r#"
+const PASSING_SCENARIO_TOML: &str = r#"
 schema = 1
 name = "plan"
 cluster.version = { from = "1.33.0", to = "1.34.0" }
@@ -20,7 +20,7 @@ app.web = { replicas = 2, pdb = { min_available = 1 } }
 objective.laws = ["completion"]
 "#;
 
-const GAP: &str = r#"
+const UNSIMULATED_INPUT_TOML: &str = r#"
 [[gap]]
 id = "unrendered"
 message = "the overlay was not rendered"
@@ -28,8 +28,8 @@ fix = "render it first"
 location = "overlay/kustomization.yaml:1"
 "#;
 
-/// Arguments that keep each of the commands that simulate many seeds short.
-const SEARCHES: [&[&str]; 3] = [
+/// `prove`, `advise` and `compare` command lines, with arguments that keep them fast.
+const QUICK_MULTI_SEED_COMMANDS: [&[&str]; 3] = [
     &["prove", "--faults", "0", "--bound", "0.5", "--confidence", "0.6"],
     &["advise", "--seeds", "1"],
     &["compare", "--vary", "app.web.replicas=2,3", "--seeds", "1"],
@@ -72,7 +72,7 @@ fn pdb_manifest(name: &str) -> String {
 
 /// A temporary directory with one input file.
 struct InputDir {
-    home: tempfile::TempDir,
+    dir: tempfile::TempDir,
     file: &'static str,
 }
 
@@ -80,7 +80,7 @@ struct InputDir {
 struct CommandOutput {
     code: i32,
     stdout: String,
-    text: String,
+    normalized_output: String,
 }
 
 impl CommandOutput {
@@ -99,7 +99,7 @@ impl InputDir {
     fn new(file: &'static str, text: &str) -> InputDir {
         let home = tempfile::tempdir().expect("a temporary directory");
         std::fs::write(home.path().join(file), text).expect("the file is written");
-        InputDir { home, file }
+        InputDir { dir: home, file }
     }
 
     /// Runs `command` on the input file, with more `options`.
@@ -109,33 +109,33 @@ impl InputDir {
 
     fn execute(&self, arguments: &[&str], variables: &[(&str, &str)]) -> CommandOutput {
         let mut command = common::rollproof();
-        command.args(arguments).envs(variables.iter().copied()).current_dir(self.home.path());
+        command.args(arguments).envs(variables.iter().copied()).current_dir(self.dir.path());
         let output = command.output().expect("the command starts");
         let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
         let all = format!("{stdout} {}", String::from_utf8_lossy(&output.stderr));
         let text = all.split_whitespace().collect::<Vec<_>>().join(" ");
-        CommandOutput { code: output.status.code().expect("an exit code"), stdout, text }
+        CommandOutput { code: output.status.code().expect("an exit code"), stdout, normalized_output: text }
     }
 
     /// A file of the only result in the directory `output_dir`.
     fn result_file_path(&self, output_dir: &str, file: &str) -> PathBuf {
-        let results = self.home.path().join(output_dir).join("plan").read_dir().expect("a result was written");
+        let results = self.dir.path().join(output_dir).join("plan").read_dir().expect("a result was written");
         results.flatten().map(|entry| entry.path().join(file)).find(|path| path.exists()).expect("the file exists")
     }
 }
 
 #[test]
 fn unsimulated_input_makes_every_command_undecided_until_it_is_accepted() {
-    let input = InputDir::new("plan.toml", &format!("{PLAN}{GAP}"));
-    for command in SEARCHES.into_iter().chain([&["run"][..]]) {
+    let input = InputDir::new("plan.toml", &format!("{PASSING_SCENARIO_TOML}{UNSIMULATED_INPUT_TOML}"));
+    for command in QUICK_MULTI_SEED_COMMANDS.into_iter().chain([&["run"][..]]) {
         let ran = input.run(command, &[]);
-        assert_eq!(ran.code, 3, "{}", ran.text);
-        assert!(ran.stdout.starts_with("? UNDECIDED"), "{}", ran.text);
+        assert_eq!(ran.code, 3, "{}", ran.normalized_output);
+        assert!(ran.stdout.starts_with("? UNDECIDED"), "{}", ran.normalized_output);
         for part in ["overlay/kustomization.yaml:1: the overlay was", "render it first", "--accept unrendered"] {
-            assert!(ran.text.contains(part), "{part}: {}", ran.text);
+            assert!(ran.normalized_output.contains(part), "{part}: {}", ran.normalized_output);
         }
         let accepted = input.run(command, &["--accept", "unrendered", "-o", "json"]);
-        assert_eq!(accepted.code, 0, "{}", accepted.text);
+        assert_eq!(accepted.code, 0, "{}", accepted.normalized_output);
         assert_eq!(accepted.json()["gaps"][0]["accepted"], true);
         assert_eq!(accepted.json()["assumptions"], json!([]));
     }
@@ -143,18 +143,26 @@ fn unsimulated_input_makes_every_command_undecided_until_it_is_accepted() {
 
 #[test]
 fn unsimulated_input_is_accepted_by_flag_variable_or_key_but_not_by_a_wrong_id() {
-    let other = GAP.replace("unrendered", "terraform");
-    let input = InputDir::new("plan.toml", &format!("accept = [\"terraform\"]{PLAN}{GAP}{other}"));
+    let other = UNSIMULATED_INPUT_TOML.replace("unrendered", "terraform");
+    let input = InputDir::new(
+        "plan.toml",
+        &format!("accept = [\"terraform\"]{PASSING_SCENARIO_TOML}{UNSIMULATED_INPUT_TOML}{other}"),
+    );
     assert_eq!(input.run(&["run"], &[]).code, 3);
     let ran = input.execute(&["run", "plan.toml"], &[("ROLLPROOF_ACCEPT", "unrendered")]);
-    assert!(ran.code == 0 && ran.text.contains("rollproof run plan.toml --accept unrendered"), "{}", ran.text);
+    assert!(
+        ran.code == 0 && ran.normalized_output.contains("rollproof run plan.toml --accept unrendered"),
+        "{}",
+        ran.normalized_output
+    );
     let ran = input.run(&["run"], &["--accept", "unrendred"]);
-    assert!(ran.code == 2 && ran.text.contains("did you mean `unrendered`?"), "{}", ran.text);
+    assert!(ran.code == 2 && ran.normalized_output.contains("did you mean `unrendered`?"), "{}", ran.normalized_output);
 }
 
 #[test]
 fn simulation_gaps_survive_the_resolved_scenario_and_apply_in_the_library() {
-    let plan = scenario::parse("plan", &format!("{PLAN}{GAP}"), &[], None).expect("a valid scenario");
+    let plan = scenario::parse("plan", &format!("{PASSING_SCENARIO_TOML}{UNSIMULATED_INPUT_TOML}"), &[], None)
+        .expect("a valid scenario");
     assert_eq!(plan.run(1).expect("it runs").verdict, Verdict::Undecided);
     let accepted = plan.accepting(&["unrendered".to_owned()]).expect("a known id");
     assert_eq!(accepted.run(1).expect("it runs").verdict, Verdict::Holds);
@@ -164,11 +172,15 @@ fn simulation_gaps_survive_the_resolved_scenario_and_apply_in_the_library() {
 
 #[test]
 fn unsimulated_input_hides_no_violation_and_is_not_hidden_by_a_baseline() {
-    let input = InputDir::new("plan.toml", &format!("{PLAN}{GAP}"));
+    let input = InputDir::new("plan.toml", &format!("{PASSING_SCENARIO_TOML}{UNSIMULATED_INPUT_TOML}"));
     let blocked = ["--set", "app.web.pdb.min_available=2"];
     let ran = input.run(&["run"], &blocked);
-    assert!(ran.code == 1 && ran.text.contains("1 gap (input that is not simulated) could hide more"), "{}", ran.text);
-    let prove = [SEARCHES[0], &blocked, &["--fail-fast", "--baseline", "baseline.json"]].concat();
+    assert!(
+        ran.code == 1 && ran.normalized_output.contains("1 gap (input that is not simulated) could hide more"),
+        "{}",
+        ran.normalized_output
+    );
+    let prove = [QUICK_MULTI_SEED_COMMANDS[0], &blocked, &["--fail-fast", "--baseline", "baseline.json"]].concat();
     assert_eq!(input.run(&prove, &["--update-baseline"]).code, 0);
     assert_eq!(input.run(&prove, &[]).code, 3);
     assert_eq!(input.run(&prove, &["--accept", "unrendered"]).code, 0);
@@ -176,8 +188,8 @@ fn unsimulated_input_hides_no_violation_and_is_not_hidden_by_a_baseline() {
 
 #[test]
 fn no_report_format_shows_a_pass_with_an_unaccepted_simulation_gap() {
-    let input = InputDir::new("plan.toml", &format!("{PLAN}{GAP}"));
-    for command in [&["run"], SEARCHES[0]] {
+    let input = InputDir::new("plan.toml", &format!("{PASSING_SCENARIO_TOML}{UNSIMULATED_INPUT_TOML}"));
+    for command in [&["run"], QUICK_MULTI_SEED_COMMANDS[0]] {
         assert_eq!(input.run(command, &["--write", "markdown,junit,sarif", "--out", command[0]]).code, 3);
         let read = |file| std::fs::read_to_string(input.result_file_path(command[0], file)).expect("the report exists");
         assert!(read("summary.md").contains("undecided") && read("summary.md").contains("--accept unrendered"));
@@ -189,28 +201,36 @@ fn no_report_format_shows_a_pass_with_an_unaccepted_simulation_gap() {
 
 #[test]
 fn certificates_and_shards_record_unsimulated_input_and_its_acceptance() {
-    let input = InputDir::new("plan.toml", &format!("{PLAN}{GAP}"));
+    let input = InputDir::new("plan.toml", &format!("{PASSING_SCENARIO_TOML}{UNSIMULATED_INPUT_TOML}"));
     for (options, verdict, code) in [(&[][..], "undecided", 3), (&["--accept", "unrendered"], "holds", 0)] {
         for shard in ["1/2", "2/2"] {
-            input.run(SEARCHES[0], &[options, &["--shard", shard, "--out", &format!("shards-{verdict}")]].concat());
+            input.run(
+                QUICK_MULTI_SEED_COMMANDS[0],
+                &[options, &["--shard", shard, "--out", &format!("shards-{verdict}")]].concat(),
+            );
         }
         assert_eq!(input.execute(&["merge", &format!("shards-{verdict}"), "--out", verdict], &[]).code, code);
         let certificate = input.result_file_path(verdict, "certificate.json");
         let verified = input.execute(&["verify", &certificate.to_string_lossy(), "-o", "json"], &[]);
-        assert_eq!((verified.code, &verified.json()["verdict"]), (0, &json!(verdict)), "{}", verified.text);
+        assert_eq!(
+            (verified.code, &verified.json()["verdict"]),
+            (0, &json!(verdict)),
+            "{}",
+            verified.normalized_output
+        );
     }
 }
 
 #[test]
 fn an_assumption_that_would_flip_the_verdict_names_its_workload_and_option() {
-    // Without a PodDisruptionBudget, drains do not wait for the replacements of `bare` to start.
+    // The workload named `bare` has no PodDisruptionBudget, so drains do not wait for its replacement pods to start.
     let input = InputDir::new(
         "app.yaml",
         &[workload_manifests("bare", ""), workload_manifests("safe", ""), pdb_manifest("safe")].concat(),
     );
     let no_pauses = ["--set", "strategy.scale_in_delay=0s", "--set", "strategy.post_drain_wait=0s"];
     let ran = input.run(&["run"], &[&no_pauses[..], &["--no-out", "-o", "json"]].concat());
-    assert_eq!(ran.code, 0, "{}", ran.text);
+    assert_eq!(ran.code, 0, "{}", ran.normalized_output);
     let start_up = &ran.assumptions("start-up")[0];
     assert_eq!((&start_up["of"], &start_up["flips_verdict"]), (&json!(["bare", "safe"]), &json!(true)));
     assert_eq!(start_up["affected"], json!(["bare"]));
@@ -219,25 +239,29 @@ fn an_assumption_that_would_flip_the_verdict_names_its_workload_and_option() {
 }
 
 #[test]
-fn a_start_up_time_that_the_liveness_probe_rules_out_is_not_tested() {
+fn start_up_times_that_the_liveness_probe_would_kill_are_not_tried_as_assumptions() {
     let live = workload_manifests("web", "livenessProbe: {tcpSocket: {port: 80}, periodSeconds: 5}");
     let ran = InputDir::new("app.yaml", &(live + &pdb_manifest("web"))).run(&["run"], &["--no-out", "-o", "json"]);
-    assert_eq!(ran.assumptions("start-up")[0]["flips_verdict"], false, "{}", ran.text);
+    assert_eq!(ran.assumptions("start-up")[0]["flips_verdict"], false, "{}", ran.normalized_output);
 }
 
 #[test]
 fn strict_fails_on_an_assumption_until_its_value_is_set() {
     let input = InputDir::new("app.yaml", &(workload_manifests("web", "") + &pdb_manifest("web")));
     let ran = input.run(&["run"], &["--no-out", "--strict"]);
-    assert_eq!(ran.code, 3, "{}", ran.text);
+    assert_eq!(ran.code, 3, "{}", ran.normalized_output);
     let assumed = "ASSUMED Clients of workload `web` open a new connection for each request";
-    assert!(ran.text.contains(assumed), "{}", ran.text);
-    assert!(ran.text.contains("assumed: strategy eks-managed"), "{}", ran.text);
+    assert!(ran.normalized_output.contains(assumed), "{}", ran.normalized_output);
+    assert!(ran.normalized_output.contains("assumed: strategy eks-managed"), "{}", ran.normalized_output);
     // Setting a key explicitly ends its assumption, even if the value equals the assumed one.
     let known = ["--set", "app.web.traffic.users.connections=new", "--strategy", "eks-managed"];
     let ran = input.run(&["run", "--no-out", "--strict", "-o", "json"], &known);
-    assert_eq!(ran.code, 0, "{}", ran.text);
-    assert!(ran.assumptions("keep-alive").is_empty() && ran.assumptions("strategy").is_empty(), "{}", ran.text);
+    assert_eq!(ran.code, 0, "{}", ran.normalized_output);
+    assert!(
+        ran.assumptions("keep-alive").is_empty() && ran.assumptions("strategy").is_empty(),
+        "{}",
+        ran.normalized_output
+    );
 }
 
 #[test]
@@ -254,12 +278,17 @@ fn an_imported_value_is_no_longer_listed_as_assumed_once_it_is_edited() {
 
 #[test]
 fn a_violation_that_only_the_assumed_node_count_causes_is_an_assumption() {
-    let one_node = PLAN.replace("count = 2", "count = 1");
+    let one_node = PASSING_SCENARIO_TOML.replace("count = 2", "count = 1");
     assert_eq!(InputDir::new("plan.toml", &one_node).run(&["run"], &[]).code, 1);
     let input = InputDir::new("plan.toml", &(one_node + "assumed.node-count = [{ count = 1, of = [\"workers\"] }]"));
-    for command in SEARCHES.into_iter().chain([&["run"][..]]) {
+    for command in QUICK_MULTI_SEED_COMMANDS.into_iter().chain([&["run"][..]]) {
         let ran = input.run(command, &["-o", "json"]);
-        assert_eq!((ran.code, &ran.assumptions("node-count")[0]["flips_verdict"]), (0, &json!(true)), "{}", ran.text);
+        assert_eq!(
+            (ran.code, &ran.assumptions("node-count")[0]["flips_verdict"]),
+            (0, &json!(true)),
+            "{}",
+            ran.normalized_output
+        );
         assert_eq!(input.run(command, &["--strict"]).code, 3, "{command:?}");
     }
     assert_eq!(input.run(&["run"], &["--set", "node_pool.workers.count=1"]).code, 1, "the count is known");
@@ -287,10 +316,10 @@ fn a_violation_that_only_the_assumed_load_balancer_causes_is_an_assumption() {
     let input = InputDir::new("plan.toml", plan);
     let ran = input.run(&["run"], &[]);
     let assumed = "ASSUMED The load balancer of workload `web` has connection";
-    assert!(ran.code == 0 && ran.text.contains(assumed), "{}", ran.text);
+    assert!(ran.code == 0 && ran.normalized_output.contains(assumed), "{}", ran.normalized_output);
     let explained =
         input.execute(&["explain", &input.result_file_path("output", "result.json").to_string_lossy()], &[]);
-    assert_eq!(explained.code, 0, "{}", explained.text);
+    assert_eq!(explained.code, 0, "{}", explained.normalized_output);
     assert_eq!(input.run(&["run"], &["--set", "app.web.load_balancer=elb-classic"]).code, 1, "it is known");
     assert_eq!(input.run(&["run"], &["--set", "app.web.pre_stop=0s"]).code, 1, "the workload is to blame");
 }
@@ -302,16 +331,16 @@ fn the_local_traffic_policy_behind_an_unknown_load_balancer_is_a_flagged_assumpt
     let input = InputDir::new("web.yaml", &(local.replace("seconds: 10", "seconds: 2") + &pdb_manifest("web")));
     let ran = input.run(&["run"], &["--strategy", "kubeadm", "-o", "json"]);
     let assumption = &ran.assumptions("load-balancer")[0];
-    assert_eq!((ran.code, &assumption["flips_verdict"]), (0, &json!(true)), "{}", ran.text);
+    assert_eq!((ran.code, &assumption["flips_verdict"]), (0, &json!(true)), "{}", ran.normalized_output);
     assert!(assumption["consequence"].as_str().unwrap().contains("externalTrafficPolicy: Local"), "{assumption}");
 }
 
 #[test]
-fn every_command_says_that_no_request_is_judged_and_lists_existing_problems() {
+fn every_command_notes_the_lack_of_traffic_and_lists_preexisting_problems() {
     let nodes = "count = 3, nodes = [{ name = \"a\" }, { name = \"b\" }, { name = \"c\", cordoned = true }]";
-    let input = InputDir::new("plan.toml", &PLAN.replace("count = 2", nodes));
-    for command in SEARCHES.into_iter().chain([&["run"][..]]) {
-        let text = input.run(command, &[]).text;
+    let input = InputDir::new("plan.toml", &PASSING_SCENARIO_TOML.replace("count = 2", nodes));
+    for command in QUICK_MULTI_SEED_COMMANDS.into_iter().chain([&["run"][..]]) {
+        let text = input.run(command, &[]).normalized_output;
         assert!(text.contains("no requests are judged"), "{text}");
         assert!(text.contains("before the upgrade: node c is cordoned"), "{text}");
     }
@@ -320,5 +349,5 @@ fn every_command_says_that_no_request_is_judged_and_lists_existing_problems() {
 #[test]
 fn pdb_that_selects_no_pods_is_reported() {
     let ran = InputDir::new("app.yaml", &(workload_manifests("web", "") + &pdb_manifest("wbe"))).run(&["check"], &[]);
-    assert!(ran.text.contains("wbe selects no pods"), "{}", ran.text);
+    assert!(ran.normalized_output.contains("wbe selects no pods"), "{}", ran.normalized_output);
 }

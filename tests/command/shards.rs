@@ -7,7 +7,7 @@ use std::process::Output;
 use crate::common;
 
 /// A scenario without a `name` key, so it is named after its file.
-const PLAN: &str = r#"schema = 1
+const UNNAMED_SCENARIO_TOML: &str = r#"schema = 1
 [cluster]
 version = { from = "1.14.10", to = "1.15.7" }
 [cluster.control_plane]
@@ -17,34 +17,34 @@ zones = 3
 name = "kops-1.15"
 "#;
 
-const COMPARE: &str = "compare plan.toml --set cluster.control_plane.zones=1 --vary cluster.control_plane.replicas=3,5 \
+const COMPARE_COMMAND: &str = "compare plan.toml --set cluster.control_plane.zones=1 --vary cluster.control_plane.replicas=3,5 \
                        --seeds 70";
-const PROVE: &str = "prove plan.toml --laws etcd-quorum --faults 0 --bound 0.1 --seeds 50";
+const PROVE_COMMAND: &str = "prove plan.toml --laws etcd-quorum --faults 0 --bound 0.1 --seeds 50";
 
 /// A temporary directory that contains `plan.toml`.
 fn temp_workspace() -> tempfile::TempDir {
     let home = tempfile::tempdir().expect("there is room");
-    std::fs::write(home.path().join("plan.toml"), PLAN).expect("there is room");
+    std::fs::write(home.path().join("plan.toml"), UNNAMED_SCENARIO_TOML).expect("there is room");
     home
 }
 
-fn run_in(home: &Path, words: &str) -> Output {
-    common::rollproof().args(words.split_whitespace()).current_dir(home).output().expect("it starts")
+fn run_in(working_dir: &Path, command_line: &str) -> Output {
+    common::rollproof().args(command_line.split_whitespace()).current_dir(working_dir).output().expect("it starts")
 }
 
 /// Asserts that the command exits 2 with a help line, and returns its stderr.
-fn expect_rejected(home: &Path, words: &str) -> String {
-    let ended = run_in(home, words);
+fn expect_rejected(working_dir: &Path, command_line: &str) -> String {
+    let ended = run_in(working_dir, command_line);
     let said = String::from_utf8_lossy(&ended.stderr).into_owned();
-    assert_eq!((ended.status.code(), ended.stdout.len()), (Some(2), 0), "{words}: {said}");
+    assert_eq!((ended.status.code(), ended.stdout.len()), (Some(2), 0), "{command_line}: {said}");
     assert!(said.contains("  help: "), "{said}");
     said
 }
 
-fn expect_success(home: &Path, words: &str) -> String {
-    let ended = run_in(home, words);
+fn expect_success(working_dir: &Path, command_line: &str) -> String {
+    let ended = run_in(working_dir, command_line);
     let said = String::from_utf8_lossy(&ended.stderr).into_owned();
-    assert_eq!(ended.status.code(), Some(0), "{words}: {said}");
+    assert_eq!(ended.status.code(), Some(0), "{command_line}: {said}");
     said
 }
 
@@ -71,11 +71,11 @@ fn shard_folder(home: &Path, out: &str, number: u32) -> PathBuf {
 
 /// Asserts that three merged shards equal an unsharded run. The second shard is created with the command that `merge`
 /// suggests when it is missing.
-fn assert_merge_equals_unsharded(words: &str) {
+fn assert_merge_equals_unsharded(command_line: &str) {
     let home = temp_workspace();
     let home = home.path();
     for number in [1, 3] {
-        expect_success(home, &format!("{words} --shard {number}/3 --out parts"));
+        expect_success(home, &format!("{command_line} --shard {number}/3 --out parts"));
     }
     let said = expect_rejected(home, "merge parts --out joined");
     assert!(said.contains("missing shards (of 3 in total): 2"), "{said}");
@@ -85,7 +85,7 @@ fn assert_merge_equals_unsharded(words: &str) {
     std::fs::rename(home.join("plan.toml"), home.join("gone")).expect("it can be moved");
     let joined = run_in(home, "merge parts --out joined");
     std::fs::rename(home.join("gone"), home.join("plan.toml")).expect("it can be moved");
-    let whole = run_in(home, &format!("{words} --out whole"));
+    let whole = run_in(home, &format!("{command_line} --out whole"));
     assert_eq!((joined.status.code(), joined.stdout.len()), (whole.status.code(), whole.stdout.len()));
     let paths = |bytes: &[u8], out: &str| String::from_utf8_lossy(bytes).replace(out, "OUT");
     assert_eq!(paths(&joined.stdout, "joined"), paths(&whole.stdout, "whole"));
@@ -99,19 +99,19 @@ fn assert_merge_equals_unsharded(words: &str) {
 
 #[test]
 fn merged_comparison_shards_equal_an_unsharded_run() {
-    assert_merge_equals_unsharded(COMPARE);
+    assert_merge_equals_unsharded(COMPARE_COMMAND);
 }
 
 #[test]
 fn merged_proof_shards_of_an_unnamed_scenario_equal_an_unsharded_run() {
-    assert_merge_equals_unsharded(PROVE);
+    assert_merge_equals_unsharded(PROVE_COMMAND);
 }
 
 #[test]
 fn killed_shard_counts_as_missing_and_resumes() {
     let home = temp_workspace();
     let home = home.path();
-    let words = format!("{COMPARE} --shard 1/1 --out parts");
+    let words = format!("{COMPARE_COMMAND} --shard 1/1 --out parts");
     expect_success(home, &words);
     let folder = shard_folder(home, "parts", 1);
     let whole = read_tree(&folder);
@@ -129,10 +129,10 @@ fn killed_shard_counts_as_missing_and_resumes() {
 fn mismatched_shards_are_rejected_with_their_paths_and_the_difference() {
     let home = temp_workspace();
     let home = home.path();
-    expect_success(home, &format!("{COMPARE} --shard 1/2 --out one"));
-    expect_success(home, &format!("{COMPARE} --confidence 0.9 --shard 2/2 --out confidence"));
-    expect_success(home, &format!("{COMPARE} --shard 2/3 --out thirds"));
-    expect_success(home, &format!("{PROVE} --shard 2/2 --out proof"));
+    expect_success(home, &format!("{COMPARE_COMMAND} --shard 1/2 --out one"));
+    expect_success(home, &format!("{COMPARE_COMMAND} --confidence 0.9 --shard 2/2 --out confidence"));
+    expect_success(home, &format!("{COMPARE_COMMAND} --shard 2/3 --out thirds"));
+    expect_success(home, &format!("{PROVE_COMMAND} --shard 2/2 --out proof"));
     let differ = [
         ("confidence", "the shards were run with different inputs: confidence"),
         ("thirds", "the total shard counts differ (2 and 3)"),
@@ -152,7 +152,7 @@ fn mismatched_shards_are_rejected_with_their_paths_and_the_difference() {
 fn shards_of_a_newer_model_are_refused_although_they_agree_with_one_another() {
     let home = temp_workspace();
     let home = home.path();
-    for (words, of) in [(COMPARE, "comparison"), (PROVE, "proof")] {
+    for (words, of) in [(COMPARE_COMMAND, "comparison"), (PROVE_COMMAND, "proof")] {
         for number in [1, 2] {
             expect_success(home, &format!("{words} --shard {number}/2 --out {of}"));
             let state = shard_folder(home, of, number).join("state.jsonl");
@@ -176,7 +176,7 @@ fn shards_of_a_newer_model_are_refused_although_they_agree_with_one_another() {
 fn merge_names_a_damaged_shard_file() {
     let home = temp_workspace();
     let home = home.path();
-    expect_success(home, &format!("{COMPARE} --shard 1/1 --out parts"));
+    expect_success(home, &format!("{COMPARE_COMMAND} --shard 1/1 --out parts"));
     let folder = shard_folder(home, "parts", 1);
     let note = std::fs::read_to_string(folder.join("part.json")).expect("it is there");
     std::fs::write(folder.join("part.json"), note.replace("schema = 1", "schema = 99")).expect("it can be written");

@@ -1,4 +1,4 @@
-//! The reaction to SIGTERM that the import assumes, and what a reaction does to requests.
+//! Tests which SIGTERM behaviour the import assumes for a container, and how each behaviour affects requests.
 
 use rollproof::import::{Files, Options, import};
 use rollproof::scenario::{self, Scenario};
@@ -22,7 +22,7 @@ fn assumed_sigterm_behaviour(pod: &str) -> OnSigterm {
 }
 
 #[test]
-fn the_command_image_and_stop_signal_decide_the_assumed_reaction() {
+fn command_image_and_stop_signal_decide_the_assumed_sigterm_behaviour() {
     for (container, expected) in [
         ("image: shop/web", Exit),
         ("image: 'nginx:1.27'", CloseIdle),
@@ -58,14 +58,14 @@ fn the_command_image_and_stop_signal_decide_the_assumed_reaction() {
     assert_eq!(assumed_sigterm_behaviour(&format!("containers: [{node}, {{name: proxy, image: nginx}}]")), CloseIdle);
 }
 
-/// Three replicas with a PodDisruptionBudget; `keys` are further keys of the workload.
-fn upgrade_scenario(keys: &str) -> Scenario {
+/// A kubeadm upgrade scenario whose workload has three replicas, a PodDisruptionBudget and the given extra TOML.
+fn upgrade_scenario(workload_toml: &str) -> Scenario {
     let text = format!(
         "schema = 1\ncluster.version = {{ from = \"1.33\", to = \"1.34\" }}\ncluster.control_plane.replicas = 1\n\
          strategy.name = \"kubeadm\"\nnode_pool = [{{ name = \"workers\", count = 3 }}, \
          {{ name = \"clients\", count = 1, upgrade = false, runs_apps = false }}]\n\
          [app.web]\nreplicas = 3\npdb.max_unavailable = 1\nreadiness.period = \"2s\"\n\
-         traffic.users.from = \"pool:clients\"\ntraffic.users.rps = 20\n{keys}"
+         traffic.users.from = \"pool:clients\"\ntraffic.users.rps = 20\n{workload_toml}"
     );
     scenario::parse("upgrade", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"))
 }

@@ -42,7 +42,7 @@ fn built_scenario_round_trips_through_toml() {
 }
 
 #[test]
-fn a_builder_reports_all_that_is_wrong_at_once() {
+fn scenario_builder_reports_all_errors_at_once() {
     let wrong =
         base_builder().app(App::new("web").pre_stop("soon")).strategy("kopps").build().expect_err("two mistakes");
     let said = wrong.to_string();
@@ -89,7 +89,7 @@ fn passing_scenario() -> Scenario {
 }
 
 #[test]
-fn unmet_eventually_refutes_and_unmet_sometimes_is_undecided() {
+fn unmet_eventually_invariant_refutes_and_unmet_sometimes_invariant_is_undecided() {
     let with = |law| passing_scenario().with_law(law).run(1).expect("it runs");
     let never = with(Law::eventually("ten pods", |truth| truth.ready("web") >= Some(10)));
     assert_eq!((never.verdict, never.reasons[0].at_s), (Verdict::Refuted, never.sim_seconds));
@@ -120,7 +120,7 @@ fn proof_checks_custom_invariants() {
     assert_eq!((proof.verdict, found.law.as_str()), (Verdict::Refuted, "web keeps both pods"));
 }
 
-static IDLE_STRATEGY: StrategyEntry = StrategyEntry {
+static NO_OP_STRATEGY: StrategyEntry = StrategyEntry {
     entry: &Entry {
         name: "hands-off",
         about: "Waits, and is done.",
@@ -133,7 +133,7 @@ static IDLE_STRATEGY: StrategyEntry = StrategyEntry {
     hides_etcd: false,
 };
 
-static CABLE_FAULT: FaultEntry = FaultEntry {
+static NETWORK_DISCONNECT_FAULT: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "pulled-cable",
         about: "Somebody pulls a cable.",
@@ -152,7 +152,7 @@ static CABLE_FAULT: FaultEntry = FaultEntry {
 
 #[test]
 fn custom_strategy_runs_and_must_be_supplied_to_reparse_the_scenario() {
-    let plan = base_builder().own_strategy(&IDLE_STRATEGY).build().expect("it is valid");
+    let plan = base_builder().own_strategy(&NO_OP_STRATEGY).build().expect("it is valid");
     let outcome = plan.run(1).expect("it runs");
     assert_eq!((outcome.verdict, outcome.strategy.as_str()), (Verdict::Holds, "hands-off"));
     assert!((outcome.upgrade.seconds - 300.0).abs() < 1e-9, "without a `start` time counts from 0");
@@ -165,7 +165,10 @@ fn custom_strategy_runs_and_must_be_supplied_to_reparse_the_scenario() {
 
 #[test]
 fn custom_fault_is_enumerated_and_recorded_in_the_certificate() {
-    let plan = base_builder().own_fault(&CABLE_FAULT).law(two_ready_pods_invariant()).own_strategy(&IDLE_STRATEGY);
+    let plan = base_builder()
+        .own_fault(&NETWORK_DISCONNECT_FAULT)
+        .law(two_ready_pods_invariant())
+        .own_strategy(&NO_OP_STRATEGY);
     let plan = plan.set("objective.faults.1={max_lost=0}").build().expect("it is valid");
     let kinds = ask::kinds_with(&["pulled-cable".to_owned()], &plan.own).expect("its kind");
     let laws = Some(vec!["no-loss"]);
@@ -185,10 +188,11 @@ fn custom_fault_is_enumerated_and_recorded_in_the_certificate() {
 
 #[test]
 fn invalid_custom_strategy_entry_is_a_scenario_error() {
-    static DUPLICATE_NAME: StrategyEntry = StrategyEntry {
+    static STRATEGY_WITH_DUPLICATE_NAME: StrategyEntry = StrategyEntry {
         entry: &Entry { name: "kops", about: "Not kops.", details: "", settings: &[], sources: &[] },
-        ..IDLE_STRATEGY
+        ..NO_OP_STRATEGY
     };
-    let said = base_builder().own_strategy(&DUPLICATE_NAME).build().expect_err("two mistakes").to_string();
+    let said =
+        base_builder().own_strategy(&STRATEGY_WITH_DUPLICATE_NAME).build().expect_err("two mistakes").to_string();
     assert!(said.contains("two strategies are named `kops`") && said.contains("lacks a description"), "{said}");
 }

@@ -5,8 +5,8 @@ use rollproof::sim::Outcome;
 
 use crate::common::{assert_conserved, run};
 
-/// Runs two pods on four nodes behind a load balancer. `rest` is further TOML, such as a fault.
-fn run_behind_balancer(balancer: &str, rest: &str, seed: u64) -> Outcome {
+/// Runs two pods on four nodes behind a load balancer. `extra_toml` is further TOML, such as a fault.
+fn run_behind_balancer(balancer: &str, extra_toml: &str, seed: u64) -> Outcome {
     let text = format!(
         r#"
 schema = 1
@@ -25,7 +25,7 @@ service = "LoadBalancer"
 load_balancer = {{ {balancer} }}
 traffic.users = {{ from = "outside", rps = 50 }}
 
-{rest}
+{extra_toml}
 "#
     );
     let plan = scenario::parse("balancers", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"));

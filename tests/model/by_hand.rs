@@ -1,4 +1,4 @@
-//! Manual drains and in-place component restarts, on the model of the measured cluster.
+//! Tests manual drains and in-place component restarts, using the `measured/` scenarios that model a real test cluster.
 
 use rollproof::base::Time;
 use rollproof::observe::trace::{Record, Trace};
@@ -9,7 +9,7 @@ use rollproof::world::store::NodeReady;
 use crate::common::{assert_conserved, finished, load, run};
 
 /// The seeds on which each test's assertions are checked.
-const SEEDS: std::ops::RangeInclusive<u64> = 1..=20;
+const SEED_RANGE: std::ops::RangeInclusive<u64> = 1..=20;
 
 /// When the action of every measured experiment starts, in seconds.
 const ACTION_START_S: f64 = 60.0;
@@ -21,8 +21,13 @@ fn phase_times(outcome: &Outcome, phase: &str) -> Vec<(f64, f64)> {
 }
 
 /// The times of the matching trace events, in seconds.
-fn event_times(trace: &Trace, what: impl Fn(&Fact) -> bool) -> Vec<f64> {
-    trace.records.iter().filter(|record| what(&record.fact)).map(|record: &Record| record.at.secs_f64()).collect()
+fn event_times(trace: &Trace, matches_event: impl Fn(&Fact) -> bool) -> Vec<f64> {
+    trace
+        .records
+        .iter()
+        .filter(|record| matches_event(&record.fact))
+        .map(|record: &Record| record.at.secs_f64())
+        .collect()
 }
 
 /// The first line of tool output, which summarizes the first drain.
@@ -33,7 +38,7 @@ fn first_tool_output(outcome: &Outcome) -> &str {
 #[test]
 fn draining_two_pods_with_min_available_5_of_6_retries_one_eviction() {
     let scenario = load("measured/drainone", &[]);
-    for seed in SEEDS {
+    for seed in SEED_RANGE {
         let outcome = run(&scenario, seed);
         assert_conserved(&outcome);
         assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "seed {seed}");
@@ -56,7 +61,7 @@ fn draining_two_pods_with_min_available_5_of_6_retries_one_eviction() {
 fn draining_a_single_replica_is_an_outage_until_its_replacement_is_ready() {
     let single = ["app.web.replicas=1", "app.web.pdb=\"none\"", "app.web.traffic.load.connections=\"new\""];
     let scenario = load("measured/drainone", &single);
-    for seed in SEEDS {
+    for seed in SEED_RANGE {
         let outcome = run(&scenario, seed);
         assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "seed {seed}");
         assert!(
@@ -85,7 +90,7 @@ fn a_node_that_was_drained_stays_cordoned_and_nothing_is_upgraded() {
 #[test]
 fn rolling_control_plane_restart_loses_no_workload_requests() {
     let scenario = load("measured/masters", &["objective.max_lost=0", "objective.max_exposed=\"0s\""]);
-    for seed in SEEDS {
+    for seed in SEED_RANGE {
         let outcome = run(&scenario, seed);
         assert_conserved(&outcome);
         assert_eq!(outcome.verdict, Verdict::Holds, "seed {seed}: {:?}", outcome.reasons);
@@ -106,7 +111,7 @@ fn rolling_control_plane_restart_loses_no_workload_requests() {
 #[test]
 fn stopped_api_server_stays_in_rotation_for_two_to_four_seconds() {
     let scenario = load("measured/masters", &[]);
-    for seed in SEEDS {
+    for seed in SEED_RANGE {
         let trace = finished(&scenario, seed, true).trace.expect("it was asked for");
         let stopping = event_times(&trace, |fact| matches!(fact, Fact::ServerStopping { .. }));
         let out = event_times(&trace, |fact| matches!(fact, Fact::ServerInRotation { used: false, .. }));
@@ -120,7 +125,7 @@ fn stopped_api_server_stays_in_rotation_for_two_to_four_seconds() {
 #[test]
 fn workers_restarted_one_at_a_time_are_never_reported_not_ready() {
     let scenario = load("measured/upgradeworkers", &[]);
-    for seed in SEEDS {
+    for seed in SEED_RANGE {
         let done = finished(&scenario, seed, true);
         assert_conserved(&done.outcome);
         assert_eq!(done.outcome.upgrade.result, UpgradeResult::Completed, "seed {seed}");
@@ -138,7 +143,7 @@ fn workers_restarted_one_at_a_time_are_never_reported_not_ready() {
 }
 
 #[test]
-fn pods_that_are_not_drained_survive_their_kubelet_and_are_not_ready_until_probed_again() {
+fn undrained_pods_survive_a_kubelet_restart_but_are_unready_until_probed() {
     let done = finished(&load("measured/upgradeworkers", &["strategy.drain=false"]), 1, true);
     let trace = done.trace.expect("it was asked for");
     assert_eq!(done.outcome.pods.moves, 0);
@@ -183,7 +188,7 @@ fn rollout_starts_at_a_random_phase_of_probe_and_status_timers() {
         let unready = first(&|fact| matches!(fact, Fact::PodReady { ready: false, .. })) - deleted;
         (unready, first(&|fact| matches!(fact, Fact::PodGone { .. })) - deleted)
     };
-    let lags: Vec<(f64, f64)> = SEEDS.map(lags).collect();
+    let lags: Vec<(f64, f64)> = SEED_RANGE.map(lags).collect();
     let spread = |values: Vec<f64>| {
         let (low, high) =
             values.iter().fold((f64::MAX, f64::MIN), |(low, high), value| (low.min(*value), high.max(*value)));

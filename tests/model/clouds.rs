@@ -1,4 +1,4 @@
-//! Public incident reports about cloud providers and upgrade tools, each with its cure.
+//! Reproduces public incident reports about cloud providers and upgrade tools, and tests the fix for each.
 
 use std::sync::atomic::AtomicBool;
 
@@ -9,18 +9,19 @@ use rollproof::scenario::{self, Scenario};
 use rollproof::sim::outcome::UpgradeResult;
 use rollproof::sim::{Outcome, Watch};
 
-const CLIENTS: &str = "{ name = 'clients', count = 1, upgrade = false, runs_apps = false, in_load_balancer = false }";
+const CLIENT_NODE_POOL_TOML: &str =
+    "{ name = 'clients', count = 1, upgrade = false, runs_apps = false, in_load_balancer = false }";
 
 fn try_parse_scenario(text: &str, overrides: &[&str]) -> Result<Scenario, scenario::Refused> {
     let overrides: Vec<String> = overrides.iter().map(|it| (*it).to_owned()).collect();
     scenario::parse("test.toml", text, &overrides, None)
 }
 
-/// A scenario with a pool `worker_pool_keys` that has these keys, and a pool `clients`.
+/// The TOML of a scenario with a `workers` pool configured by `worker_pool_keys`, and a `clients` pool.
 fn scenario_toml(strategy: &str, worker_pool_keys: &str, extra_toml: &str) -> String {
     format!(
         "schema = 1\ncluster.version = {{ from = '1.32.9', to = '1.33.5' }}\nstrategy.name = '{strategy}'\n\
-         node_pool = [{{ name = 'workers', {worker_pool_keys} }}, {CLIENTS}]\n{extra_toml}\n"
+         node_pool = [{{ name = 'workers', {worker_pool_keys} }}, {CLIENT_NODE_POOL_TOML}]\n{extra_toml}\n"
     )
 }
 
@@ -29,7 +30,7 @@ fn run_seed(text: &str, overrides: &[&str], seed: u64) -> Outcome {
     review::run(&scenario, seed, Watch { trace: true, ..Watch::default() }).expect("the scenario runs").outcome
 }
 
-fn run(text: &str, overrides: &[&str]) -> Outcome {
+fn run_scenario_toml(text: &str, overrides: &[&str]) -> Outcome {
     run_seed(text, overrides, 1)
 }
 
@@ -42,15 +43,17 @@ fn a_local_traffic_policy_survives_eks_only_if_nodes_are_excluded_after_their_dr
         2, healthy_threshold = 2, propagation = '1s', registration = '20s', deregistration = '10s' }\n\
         traffic.users = { from = 'outside', rps = 50 }";
     let text = scenario_toml("eks-managed", "count = 3", ingress);
-    assert!(run(&text, &[]).requests.lost < 20);
-    assert!(run(&text, &["strategy.exclude_from_load_balancers=with-cordon"]).requests.lost > 100);
-    assert!(run(&text, &["app.ingress.pre_stop=0s"]).requests.lost > 100);
+    assert!(run_scenario_toml(&text, &[]).requests.lost < 20);
+    assert!(run_scenario_toml(&text, &["strategy.exclude_from_load_balancers=with-cordon"]).requests.lost > 100);
+    assert!(run_scenario_toml(&text, &["app.ingress.pre_stop=0s"]).requests.lost > 100);
 }
 
 /// Source: aws/containers-roadmap issue 1560 reports 25 to 30 minutes.
 #[test]
 fn eks_updates_a_group_of_two_nodes_in_about_the_reported_time() {
-    let steps = run(&scenario_toml("eks-managed", "count = 2, zones = 2", "app.web.replicas = 2"), &[]).upgrade.steps;
+    let steps = run_scenario_toml(&scenario_toml("eks-managed", "count = 2, zones = 2", "app.web.replicas = 2"), &[])
+        .upgrade
+        .steps;
     let start = steps.iter().filter(|step| step.unit.starts_with("workers")).map(|step| step.start_s);
     let seconds = steps.iter().map(|step| step.start_s).fold(0.0, f64::max) - start.fold(f64::MAX, f64::min);
     assert!((750.0..3600.0).contains(&seconds), "{seconds}");
@@ -62,8 +65,8 @@ fn a_soak_or_a_pdb_keeps_aks_from_outrunning_slow_image_pulls() {
     let web = "limits.tail = '30m'\n[app.web]\nreplicas = 2\nimage_pull = '15m'\npre_stop = '10s'\n\
         on_sigterm = 'drain'\nreadiness.period = '10s'\ntraffic.users = { from = 'pool:clients', rps = 10 }";
     let text = scenario_toml("aks-rolling", "count = 2", web);
-    assert!(run(&text, &[]).requests.lost > 6000);
-    assert_eq!(run(&text, &["app.web.pdb.max_unavailable=1"]).requests.lost, 0);
+    assert!(run_scenario_toml(&text, &[]).requests.lost > 6000);
+    assert_eq!(run_scenario_toml(&text, &["app.web.pdb.max_unavailable=1"]).requests.lost, 0);
     for seed in 1..=3 {
         assert_eq!(run_seed(&text, &["strategy.node_soak_duration=20m"], seed).requests.lost, 0, "seed {seed}");
     }
@@ -74,7 +77,7 @@ fn a_soak_or_a_pdb_keeps_aks_from_outrunning_slow_image_pulls() {
 fn stopping_the_api_server_before_its_etcd_keeps_writes_from_stalling() {
     let probe = "cluster.control_plane.load_balancer = { preset = 'haproxy', next_tries = 2 }\nprobe = [{ name = \
         'writes', kind = 'api-write', target = 'load-balancer', interval = '100ms', timeout = '60s' }]";
-    let failed = |text: &str, overrides| run(text, overrides).probes["writes"]["load-balancer"].failed;
+    let failed = |text: &str, overrides| run_scenario_toml(text, overrides).probes["writes"]["load-balancer"].failed;
     let text = scenario_toml("kubeadm", "count = 1", probe);
     assert!(failed(&text, &[]) > 10);
     assert!(failed(&text, &["strategy.stop_api_server_before_etcd=20s"]) < 5);
@@ -88,23 +91,23 @@ fn stopping_the_api_server_before_its_etcd_keeps_writes_from_stalling() {
 fn a_missing_image_stops_only_its_own_workload_and_only_on_new_nodes() {
     let rest = "[app.db]\nreadiness = {}\ntraffic.users = { from = 'pool:clients', rps = 1 }\n[app.web]\n\
         [[fault]]\nkind = 'image-missing'\ntarget = 'db'\nat = '1s'\nlasting = 'never'";
-    let outcome = run(&scenario_toml("eks-managed", "count = 2, zones = 1", rest), &[]);
+    let outcome = run_scenario_toml(&scenario_toml("eks-managed", "count = 2, zones = 1", rest), &[]);
     let findings: Vec<_> = outcome.findings.iter().map(|it| (it.workload.as_deref(), it.cause)).collect();
     assert_eq!(findings, [(Some("db"), "never-ready")]);
     assert!(outcome.findings[0].fix.contains("image"), "{}", outcome.findings[0].fix);
-    assert_eq!(run(&scenario_toml("none", "count = 2", rest), &[]).requests.lost, 0);
+    assert_eq!(run_scenario_toml(&scenario_toml("none", "count = 2", rest), &[]).requests.lost, 0);
 }
 
 #[test]
 fn kubeone_restarts_control_plane_kubelets_after_all_drains() {
-    let steps = run(&scenario_toml("kubeone", "count = 1", ""), &[]).upgrade.steps;
+    let steps = run_scenario_toml(&scenario_toml("kubeone", "count = 1", ""), &[]).upgrade.steps;
     let of_masters = || steps.iter().filter(|step| step.unit.starts_with("master-"));
     let last_drain = of_masters().filter(|step| step.phase == "draining").map(|step| step.start_s).fold(0.0, f64::max);
     let restarts: Vec<f64> = of_masters().filter(|step| step.phase == "booting").map(|step| step.start_s).collect();
     assert!(restarts.len() == 3 && restarts.iter().all(|start| *start > last_drain), "{steps:#?}");
 }
 
-fn with_subnet(strategy: &str, addresses: u32) -> String {
+fn scenario_toml_with_subnet(strategy: &str, addresses: u32) -> String {
     let subnet = format!("subnet = [{{ name = 'nodes', addresses = {addresses}, per_node = {{ workers = 101 }} }}]");
     scenario_toml(strategy, "count = 2", &subnet)
 }
@@ -123,23 +126,32 @@ fn advised_changes(text: &str, overrides: &[&str]) -> Vec<String> {
 #[test]
 fn a_full_subnet_stops_every_upgrade_that_adds_nodes() {
     for strategy in ["aks-rolling", "gke-surge", "eks-managed"] {
-        let outcome = run(&with_subnet(strategy, 302), &[]);
+        let outcome = run_scenario_toml(&scenario_toml_with_subnet(strategy, 302), &[]);
         assert_eq!(outcome.findings.iter().map(|it| it.cause).collect::<Vec<_>>(), ["subnet-full"], "{strategy}");
     }
-    assert_eq!(run(&with_subnet("aks-rolling", 303), &[]).upgrade.result, UpgradeResult::Completed);
-    let in_place = run(&with_subnet("aks-rolling", 202), &["strategy.max_surge=0", "strategy.max_unavailable=1"]);
+    assert_eq!(
+        run_scenario_toml(&scenario_toml_with_subnet("aks-rolling", 303), &[]).upgrade.result,
+        UpgradeResult::Completed
+    );
+    let in_place = run_scenario_toml(
+        &scenario_toml_with_subnet("aks-rolling", 202),
+        &["strategy.max_surge=0", "strategy.max_unavailable=1"],
+    );
     assert_eq!(in_place.upgrade.result, UpgradeResult::Completed);
 }
 
 #[test]
 fn advice_lowers_the_surge_or_enlarges_the_subnet() {
-    assert_eq!(advised_changes(&with_subnet("aks-rolling", 251), &[]), ["subnet.nodes.addresses=507"]);
-    assert_eq!(advised_changes(&with_subnet("aks-rolling", 303), &["strategy.max_surge=2"]), ["strategy.max_surge=1"]);
+    assert_eq!(advised_changes(&scenario_toml_with_subnet("aks-rolling", 251), &[]), ["subnet.nodes.addresses=507"]);
+    assert_eq!(
+        advised_changes(&scenario_toml_with_subnet("aks-rolling", 303), &["strategy.max_surge=2"]),
+        ["strategy.max_surge=1"]
+    );
 }
 
 #[test]
 fn a_subnet_of_an_unknown_pool_is_rejected() {
-    let text = with_subnet("aks-rolling", 251).replace("{ workers = 101 }", "{ worker = 101 }");
+    let text = scenario_toml_with_subnet("aks-rolling", 251).replace("{ workers = 101 }", "{ worker = 101 }");
     assert!(
         try_parse_scenario(&text, &[]).is_err_and(|refused| refused.to_string().contains("did you mean `workers`?"))
     );
@@ -175,7 +187,7 @@ fn a_stateful_set_honors_max_unavailable_from_1_37() {
         restart_at = '1m'";
     let min_ready = |version: &str| {
         let text = scenario_toml("none", "count = 2", rest).replace("1.32.9", version).replace("1.33.5", version);
-        run(&text, &[]).pods.min_ready["db"]
+        run_scenario_toml(&text, &[]).pods.min_ready["db"]
     };
     assert_eq!(["1.36.2", "1.37.0"].map(min_ready), [3, 2]);
 }

@@ -70,7 +70,7 @@ fn strategies_keep_the_skew_policy_and_reject_skipping_a_minor_version() {
 
 #[test]
 fn strategies_upgrade_three_minor_versions_within_the_skew_policy() {
-    // The other strategies upgrade nothing, or only what their own script says.
+    // Skip strategies that upgrade nothing, or only what a user's script says.
     let upgrades = |strategy: &&&StrategyEntry| strategy.target == Target::Needed;
     for name in CATALOG.iter().filter(upgrades).map(|strategy| strategy.entry.name) {
         for nodes in ["walk", "jump"] {
@@ -154,7 +154,7 @@ fn run_with_slow_boot(strategy: &str, faults: &str) -> Finished {
 
 /// A fault that makes validation pass wrongly for eight seconds. Tests set `OFFSET` to cover kOps's second validation
 /// attempt, 30 s after the interval that follows the termination.
-const FALSE_POSITIVE: &str = r#"[{ kind = "false-health", at = "master-1:soak", offset = "OFFSET" }]"#;
+const FALSE_HEALTH_FAULT_TOML: &str = r#"[{ kind = "false-health", at = "master-1:soak", offset = "OFFSET" }]"#;
 
 // Source: kops pkg/instancegroups at 1.9 and at HEAD; kops issues 4665, 5227, 8070, 9983.
 #[test]
@@ -176,10 +176,10 @@ fn failed_validation_stops_kops_before_the_second_control_plane_node() {
 
 #[test]
 fn false_positive_validation_breaks_quorum_only_in_kops_2018() {
-    let old = run_with_slow_boot("kops-2018", &FALSE_POSITIVE.replace("OFFSET", "5m26s"));
+    let old = run_with_slow_boot("kops-2018", &FALSE_HEALTH_FAULT_TOML.replace("OFFSET", "5m26s"));
     assert!(stopped_control_plane_nodes(&old).starts_with(&[1, 2]), "{:?}", stopped_control_plane_nodes(&old));
     assert!(old.outcome.etcd.expect("it shows etcd").quorum_breaks > 0);
-    let new = run_with_slow_boot("kops", &FALSE_POSITIVE.replace("OFFSET", "41s"));
+    let new = run_with_slow_boot("kops", &FALSE_HEALTH_FAULT_TOML.replace("OFFSET", "41s"));
     assert_eq!(new.outcome.etcd.expect("it shows etcd").quorum_breaks, 0);
     assert_eq!(new.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", new.outcome.upgrade.blocker);
 }

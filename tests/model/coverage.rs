@@ -10,12 +10,12 @@ use rollproof::sim::outcome::Verdict;
 use rollproof::statistics::binomial::{clopper_pearson, fewest};
 use rollproof::statistics::sequential::{Count, Decision, RateTest, confidence_sequence};
 
-const CONFIDENCE: f64 = 0.95;
+const CONFIDENCE_LEVEL: f64 = 0.95;
 /// The mean time between crashes of the etcd member, and the length of a run, in seconds.
 const MEAN_UPTIME_S: f64 = 3_000.0;
 const RUN_LENGTH_S: f64 = 720.0;
 /// The maximum number of seeds in one repetition of the experiment.
-const SEEDS: u64 = 100;
+const MAX_SEEDS_PER_REPETITION: u64 = 100;
 
 /// A cluster without an upgrade, in which one etcd member crashes at random times.
 fn etcd_crash_scenario() -> Scenario {
@@ -37,7 +37,7 @@ fn true_failure_rate() -> f64 {
 
 /// Whether each seed of one repetition fails.
 fn failed_flag_per_seed(plan: &Scenario, repetition: u64) -> Vec<bool> {
-    let seeds = repetition * SEEDS + 1..=(repetition + 1) * SEEDS;
+    let seeds = repetition * MAX_SEEDS_PER_REPETITION + 1..=(repetition + 1) * MAX_SEEDS_PER_REPETITION;
     let fails = |seed| {
         let outcome = plan.run(seed).expect("it runs");
         assert!((outcome.sim_seconds - RUN_LENGTH_S).abs() < 1e-6, "{}", outcome.sim_seconds);
@@ -49,17 +49,17 @@ fn failed_flag_per_seed(plan: &Scenario, repetition: u64) -> Vec<bool> {
 /// Whether one repetition's intervals contain the true rate, and whether its sequential tests decide wrongly.
 struct RepetitionResult {
     /// Whether the fixed-sample interval over all seeds contains the true rate.
-    fixed: bool,
+    fixed_interval_covers: bool,
     /// Whether the confidence sequence contains the true rate when each sequential test stops.
-    stopped: bool,
-    wrong: [bool; 2],
+    sequential_interval_covers: bool,
+    wrong_decisions: [bool; 2],
 }
 
 fn evaluate_repetition(failures: &[bool]) -> RepetitionResult {
     let truth = true_failure_rate();
     let failed = failures.iter().filter(|failed| **failed).count() as u64;
     // Test one bound below the true rate and one above it. Each test may be wrong with probability `risk`.
-    let tests = [truth - 0.06, truth + 0.06].map(|bound| RateTest { bound, risk: 1.0 - CONFIDENCE });
+    let tests = [truth - 0.06, truth + 0.06].map(|bound| RateTest { bound, risk: 1.0 - CONFIDENCE_LEVEL });
     let stop = |test: &RateTest| {
         let mut count = Count::default();
         let mut decision = None;
@@ -73,11 +73,11 @@ fn evaluate_repetition(failures: &[bool]) -> RepetitionResult {
         (count, decision)
     };
     let [below, above] = tests.each_ref().map(stop);
-    let sequence = |count| confidence_sequence(count, CONFIDENCE).contains(truth);
+    let sequence = |count| confidence_sequence(count, CONFIDENCE_LEVEL).contains(truth);
     RepetitionResult {
-        fixed: clopper_pearson(failed, SEEDS, CONFIDENCE).contains(truth),
-        stopped: sequence(below.0) && sequence(above.0),
-        wrong: [below.1 == Some(Decision::Below), above.1 == Some(Decision::Above)],
+        fixed_interval_covers: clopper_pearson(failed, MAX_SEEDS_PER_REPETITION, CONFIDENCE_LEVEL).contains(truth),
+        sequential_interval_covers: sequence(below.0) && sequence(above.0),
+        wrong_decisions: [below.1 == Some(Decision::Below), above.1 == Some(Decision::Above)],
     }
 }
 
@@ -89,9 +89,9 @@ fn assert_coverage(repetitions: u64) {
         .map(|number| evaluate_repetition(&failed_flag_per_seed(&plan, number)))
         .collect();
     let count = |which: &dyn Fn(&RepetitionResult) -> bool| all.iter().filter(|told| which(told)).count() as u64;
-    let least = fewest(repetitions, CONFIDENCE, 0.001);
-    let (fixed, stopped) = (count(&|told| told.fixed), count(&|told| told.stopped));
-    let wrong = [0, 1].map(|side| count(&|told| told.wrong[side]));
+    let least = fewest(repetitions, CONFIDENCE_LEVEL, 0.001);
+    let (fixed, stopped) = (count(&|told| told.fixed_interval_covers), count(&|told| told.sequential_interval_covers));
+    let wrong = [0, 1].map(|side| count(&|told| told.wrong_decisions[side]));
     assert!(fixed >= least, "Clopper-Pearson: {fixed} of {repetitions}, fewer than {least}");
     assert!(stopped >= least, "anytime-valid: {stopped} of {repetitions}, fewer than {least}");
     assert!(wrong.iter().all(|wrong| repetitions - wrong >= least), "wrong decisions: {wrong:?}");
@@ -109,8 +109,8 @@ fn too_narrow_an_interval_fails_the_coverage_check() {
     let truth = true_failure_rate();
     let narrow = |number| {
         let failed = failed_flag_per_seed(&plan, number).iter().filter(|failed| **failed).count() as u64;
-        clopper_pearson(failed, SEEDS, 0.5).contains(truth)
+        clopper_pearson(failed, MAX_SEEDS_PER_REPETITION, 0.5).contains(truth)
     };
     let held = (0..60_u64).into_par_iter().filter(|number| narrow(*number)).count() as u64;
-    assert!(held < fewest(60, CONFIDENCE, 0.001), "{held} of 60");
+    assert!(held < fewest(60, CONFIDENCE_LEVEL, 0.001), "{held} of 60");
 }

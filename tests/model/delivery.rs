@@ -48,12 +48,13 @@ rps = 200
     )
 }
 
-fn scenario(rollout: &str, app: &str) -> Scenario {
-    scenario::parse("delivery", &scenario_text(rollout, app), &[], None).unwrap_or_else(|refused| panic!("{refused}"))
+fn rollout_scenario(rollout_toml: &str, app_toml: &str) -> Scenario {
+    scenario::parse("delivery", &scenario_text(rollout_toml, app_toml), &[], None)
+        .unwrap_or_else(|refused| panic!("{refused}"))
 }
 
-fn run(rollout: &str, app: &str) -> Finished {
-    let finished = finished(&scenario(rollout, app), 1, true);
+fn run_rollout(rollout_toml: &str, app_toml: &str) -> Finished {
+    let finished = finished(&rollout_scenario(rollout_toml, app_toml), 1, true);
     assert_conserved(&finished.outcome);
     finished
 }
@@ -85,13 +86,13 @@ fn rollout_table(name: &str, extra_toml: &str) -> String {
     format!("[[rollout]]\napp = \"web\"\nat = \"2m\"\ntool = \"{name}\"\n{extra_toml}\n")
 }
 
-const HALF_ERRORS: &str = "flaw = { errors = \"50%\" }";
-const NEVER_READY: &str = "flaw = { never_ready = true }";
+const HALF_OF_REQUESTS_FAIL_TOML: &str = "flaw = { errors = \"50%\" }";
+const NEVER_READY_VERSION_TOML: &str = "flaw = { never_ready = true }";
 
 /// Source: kubernetes `pkg/controller/deployment/rolling.go`; progressDeadlineSeconds only sets a condition.
 #[test]
 fn never_ready_deployment_update_keeps_75_percent_of_replicas() {
-    let finished = run("", &format!("{NEVER_READY}\nrestart_at = \"2m\""));
+    let finished = run_rollout("", &format!("{NEVER_READY_VERSION_TOML}\nrestart_at = \"2m\""));
     assert_eq!(finished.outcome.pods.min_ready["web"], 8, "10 - floor(25 % of 10)");
     assert_eq!(finished.outcome.requests.lost, 0);
 }
@@ -102,13 +103,14 @@ fn never_ready_deployment_update_keeps_75_percent_of_replicas() {
 fn flagger_rolls_back_after_interval_times_threshold() {
     for (interval, threshold) in [(60, 1), (30, 3), (10, 2)] {
         let settings = format!("interval = \"{interval}s\"\nthreshold = {threshold}\nwindow = \"10s\"");
-        let finished = run(&rollout_table("flagger", &settings), HALF_ERRORS);
+        let finished = run_rollout(&rollout_table("flagger", &settings), HALF_OF_REQUESTS_FAIL_TOML);
         let weighted = time_of_stage(&finished, RolloutStage::Weighted).expect("it gets its first weight");
         let first_failed = weighted + Span::secs(interval);
         let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("it is rolled back");
         assert_eq!(aborted.since(first_failed), Span::secs(interval) * threshold);
         assert_eq!(canary_weights(&finished), [10]);
-        // Half of the canary's 10% of 200 requests per second fail, from the first weight until the rollback.
+        // From the first traffic shift until the rollback, the canary gets 10% of 200 requests per second and fails
+        // half.
         let expected = 10.0 * (interval * (1 + threshold)) as f64;
         let errors = lost_requests(&finished, Loss::ServerError) as f64;
         assert!((errors - expected).abs() < 6.0 * expected.sqrt() + 60.0, "{errors} of about {expected}");
@@ -122,7 +124,7 @@ fn argo_aborts_when_failed_measurements_exceed_the_limit() {
     for limit in [0, 1, 3] {
         let steps = "steps = \"weight 20, pause 1m, analysis, weight 60, pause 1m\"\nrouter = \"mesh\"";
         let more = format!("{steps}\ninterval = \"20s\"\ncount = 6\nfailure_limit = {limit}");
-        let finished = run(&rollout_table("argo-canary", &more), HALF_ERRORS);
+        let finished = run_rollout(&rollout_table("argo-canary", &more), HALF_OF_REQUESTS_FAIL_TOML);
         let weighted = time_of_stage(&finished, RolloutStage::Weighted).expect("it gets its first weight");
         let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("it aborts");
         let first = weighted + Span::mins(1);
@@ -137,7 +139,7 @@ fn argo_aborts_when_failed_measurements_exceed_the_limit() {
 fn an_argo_rollout_completes_if_its_analysis_stays_within_the_failure_limit() {
     let more = "steps = \"weight 20, pause 1m, analysis\"\nrouter = \"mesh\"\ninterval = \"20s\"\ncount = 3\n\
                 failure_limit = 3";
-    let finished = run(&rollout_table("argo-canary", more), HALF_ERRORS);
+    let finished = run_rollout(&rollout_table("argo-canary", more), HALF_OF_REQUESTS_FAIL_TOML);
     assert_eq!(canary_weights(&finished), [20, 100]);
     assert!(time_of_stage(&finished, RolloutStage::Completed).is_some());
 }
@@ -146,7 +148,7 @@ fn an_argo_rollout_completes_if_its_analysis_stays_within_the_failure_limit() {
 #[test]
 fn an_aborted_argo_canary_with_a_router_is_scaled_down_thirty_seconds_later() {
     let more = "steps = \"weight 20, pause 1m, analysis\"\nrouter = \"mesh\"";
-    let finished = run(&rollout_table("argo-canary", more), HALF_ERRORS);
+    let finished = run_rollout(&rollout_table("argo-canary", more), HALF_OF_REQUESTS_FAIL_TOML);
     let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("it aborts");
     let trace = finished.trace.as_ref().expect("it was asked for");
     let deleted = |record: &&rollproof::observe::trace::Record| {
@@ -161,8 +163,9 @@ fn an_aborted_argo_canary_with_a_router_is_scaled_down_thirty_seconds_later() {
 /// Source: argo-rollouts `utils/replicaset/canary.go`: without a traffic router, a weight is a share of the pods,
 /// within maxSurge 25% and maxUnavailable 25%.
 #[test]
-fn without_a_router_argo_weighs_by_pods_and_keeps_most_of_them_ready() {
-    let finished = run(&rollout_table("argo-canary", "steps = \"weight 20, pause 1m, weight 50, pause 1m\""), "");
+fn without_a_router_argo_sets_weights_by_pod_count_and_keeps_most_pods_ready() {
+    let finished =
+        run_rollout(&rollout_table("argo-canary", "steps = \"weight 20, pause 1m, weight 50, pause 1m\""), "");
     assert_eq!(canary_weights(&finished), [20, 50, 100]);
     assert!(time_of_stage(&finished, RolloutStage::Completed).is_some());
     assert!(finished.outcome.pods.min_ready["web"] >= 8, "{:?}", finished.outcome.pods.min_ready);
@@ -171,20 +174,23 @@ fn without_a_router_argo_weighs_by_pods_and_keeps_most_of_them_ready() {
 
 #[test]
 fn an_argo_canary_that_is_never_ready_is_degraded_at_its_deadline_and_loses_nothing() {
-    let finished = run(&rollout_table("argo-canary", "router = \"mesh\""), NEVER_READY);
+    let finished = run_rollout(&rollout_table("argo-canary", "router = \"mesh\""), NEVER_READY_VERSION_TOML);
     let late = time_of_stage(&finished, RolloutStage::Late).expect("its deadline passes");
     let began = time_of_stage(&finished, RolloutStage::Began).expect("it begins");
     assert!(late.since(began) < Span::secs(602), "{:?}", late.since(began));
     assert_eq!((canary_weights(&finished), finished.outcome.requests.lost), (vec![], 0));
     assert_eq!(time_of_stage(&finished, RolloutStage::Aborted), None, "progressDeadlineAbort is false");
-    let aborts = run(&rollout_table("argo-canary", "router = \"mesh\"\nprogress_deadline_abort = true"), NEVER_READY);
+    let aborts = run_rollout(
+        &rollout_table("argo-canary", "router = \"mesh\"\nprogress_deadline_abort = true"),
+        NEVER_READY_VERSION_TOML,
+    );
     assert!(time_of_stage(&aborts, RolloutStage::Aborted).is_some());
 }
 
 /// Source: flagger docs/gitbook/usage/how-it-works.md: fastest promotion interval x (maxWeight / stepWeight).
 #[test]
-fn flagger_promotes_a_sound_version_in_interval_times_weight_steps() {
-    let finished = run(&rollout_table("flagger", ""), "");
+fn flagger_promotes_a_healthy_version_after_one_interval_per_weight_step() {
+    let finished = run_rollout(&rollout_table("flagger", ""), "");
     let weighted = time_of_stage(&finished, RolloutStage::Weighted).expect("it gets its first weight");
     let promoted = time_of_stage(&finished, RolloutStage::Promoted).expect("it is promoted");
     assert_eq!(promoted.since(weighted), Span::mins(5));
@@ -195,7 +201,7 @@ fn flagger_promotes_a_sound_version_in_interval_times_weight_steps() {
 
 #[test]
 fn flagger_rolls_a_canary_that_is_never_ready_back_at_its_deadline() {
-    let finished = run(&rollout_table("flagger", ""), NEVER_READY);
+    let finished = run_rollout(&rollout_table("flagger", ""), NEVER_READY_VERSION_TOML);
     let began = time_of_stage(&finished, RolloutStage::Began).expect("it begins");
     let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("it is rolled back");
     let after = aborted.since(began);
@@ -224,13 +230,13 @@ fn analysis_interval_under_one_second_is_rejected() {
 fn progress_deadline_is_reset_by_pauses_and_new_ready_pods() {
     let aborts = "progress_deadline = \"5m\"\nprogress_deadline_abort = true";
     let steps = "steps = \"weight 20, pause 12m, weight 60\"\nrouter = \"mesh\"";
-    let canary = run(&rollout_table("argo-canary", &format!("{steps}\n{aborts}")), "");
+    let canary = run_rollout(&rollout_table("argo-canary", &format!("{steps}\n{aborts}")), "");
     assert_eq!(time_of_stage(&canary, RolloutStage::Aborted), None, "{:?}", canary.outcome.upgrade.remarks);
     assert!(time_of_stage(&canary, RolloutStage::Completed).is_some());
     // The pods become Ready over 90 s, with gaps of less than 30 s between them.
     let slow = "start_up = { uniform = [\"5s\", \"90s\"] }";
     let aborts = "progress_deadline = \"40s\"\nprogress_deadline_abort = true";
-    let switch = run(&rollout_table("argo-blue-green", aborts), slow);
+    let switch = run_rollout(&rollout_table("argo-blue-green", aborts), slow);
     let (began, switched) =
         (time_of_stage(&switch, RolloutStage::Began), time_of_stage(&switch, RolloutStage::Weighted));
     let took = switched.expect("it is switched").since(began.expect("it begins"));
@@ -241,9 +247,9 @@ fn progress_deadline_is_reset_by_pauses_and_new_ready_pods() {
 #[test]
 fn abort_shifts_traffic_back_as_the_stable_replica_set_scales_up() {
     let steps = "steps = \"weight 80, pause 1m, analysis\"\nrouter = \"mesh\"\ndynamic_stable_scale = true";
-    let finished = run(
+    let finished = run_rollout(
         &rollout_table("argo-canary", steps),
-        &format!("{HALF_ERRORS}\nstart_up = {{ uniform = [\"5s\", \"60s\"] }}"),
+        &format!("{HALF_OF_REQUESTS_FAIL_TOML}\nstart_up = {{ uniform = [\"5s\", \"60s\"] }}"),
     );
     let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("it aborts");
     let back: Vec<(Time, RolloutStage, u32)> = rollout_stages(&finished)
@@ -270,14 +276,14 @@ fn final_pod_count(finished: &Finished) -> usize {
 fn a_version_that_was_rolled_back_has_no_pods_in_the_end() {
     let deadline = "progress_deadline = \"1m\"\nprogress_deadline_abort = true";
     for (name, more, app) in [
-        ("flagger", "", HALF_ERRORS),
-        ("flagger", "progress_deadline = \"1m\"", NEVER_READY),
-        ("argo-blue-green", "post_analysis = true", HALF_ERRORS),
-        ("argo-blue-green", deadline, NEVER_READY),
-        ("argo-canary", deadline, NEVER_READY),
-        ("service-switch", "", HALF_ERRORS),
+        ("flagger", "", HALF_OF_REQUESTS_FAIL_TOML),
+        ("flagger", "progress_deadline = \"1m\"", NEVER_READY_VERSION_TOML),
+        ("argo-blue-green", "post_analysis = true", HALF_OF_REQUESTS_FAIL_TOML),
+        ("argo-blue-green", deadline, NEVER_READY_VERSION_TOML),
+        ("argo-canary", deadline, NEVER_READY_VERSION_TOML),
+        ("service-switch", "", HALF_OF_REQUESTS_FAIL_TOML),
     ] {
-        let finished = run(&rollout_table(name, more), app);
+        let finished = run_rollout(&rollout_table(name, more), app);
         assert!(time_of_stage(&finished, RolloutStage::Aborted).is_some(), "{name} {more}");
         // Only the ten pods of the old version remain.
         assert_eq!(final_pod_count(&finished), 10, "{name} {more}: {:?}", rollout_stages(&finished));
@@ -287,7 +293,7 @@ fn a_version_that_was_rolled_back_has_no_pods_in_the_end() {
 #[test]
 fn flagger_stops_a_version_that_is_too_slow() {
     let slow = "latency = \"50ms\"\nflaw = { slower = 20 }";
-    let finished = run(&rollout_table("flagger", ""), slow);
+    let finished = run_rollout(&rollout_table("flagger", ""), slow);
     assert!(time_of_stage(&finished, RolloutStage::Aborted).is_some());
     assert_eq!(canary_weights(&finished), [10]);
 }
@@ -295,7 +301,7 @@ fn flagger_stops_a_version_that_is_too_slow() {
 /// Source: argo-rollouts docs/features/bluegreen.md: the old ReplicaSet stays for scaleDownDelaySeconds, 30.
 #[test]
 fn a_blue_green_switch_moves_all_traffic_at_once_and_loses_no_requests() {
-    let finished = run(&rollout_table("argo-blue-green", ""), "");
+    let finished = run_rollout(&rollout_table("argo-blue-green", ""), "");
     let switched = time_of_stage(&finished, RolloutStage::Weighted).expect("it is switched");
     let completed = time_of_stage(&finished, RolloutStage::Completed).expect("it completes");
     let kept = completed.since(switched);
@@ -305,7 +311,7 @@ fn a_blue_green_switch_moves_all_traffic_at_once_and_loses_no_requests() {
 
 #[test]
 fn service_is_switched_back_if_the_new_version_returns_errors() {
-    let finished = run(&rollout_table("service-switch", ""), HALF_ERRORS);
+    let finished = run_rollout(&rollout_table("service-switch", ""), HALF_OF_REQUESTS_FAIL_TOML);
     let switched = time_of_stage(&finished, RolloutStage::Weighted).expect("it is switched");
     let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("it is switched back");
     // The abort comes within one metric window of the switch.
@@ -318,7 +324,7 @@ fn service_is_switched_back_if_the_new_version_returns_errors() {
 
 #[test]
 fn unpromoted_blue_green_preview_gets_no_traffic() {
-    let finished = run(&rollout_table("argo-blue-green", "auto_promotion = false"), HALF_ERRORS);
+    let finished = run_rollout(&rollout_table("argo-blue-green", "auto_promotion = false"), HALF_OF_REQUESTS_FAIL_TOML);
     assert_eq!((canary_weights(&finished), finished.outcome.requests.lost), (vec![], 0));
 }
 
@@ -326,7 +332,7 @@ fn unpromoted_blue_green_preview_gets_no_traffic() {
 #[test]
 fn canary_rollout_completes_during_a_node_upgrade() {
     let text = rollout_table("flagger", "interval = \"30s\"");
-    let mut upgrade = scenario::resolved(&scenario(&text, "")).to_owned();
+    let mut upgrade = scenario::resolved(&rollout_scenario(&text, "")).to_owned();
     upgrade = upgrade.replace("to = \"1.30.2\"", "to = \"1.30.3\"");
     let overrides = ["strategy={name = \"kops\"}".to_owned()];
     let scenario = scenario::parse("both", &upgrade, &overrides, None).unwrap_or_else(|refused| panic!("{refused}"));
@@ -338,7 +344,8 @@ fn canary_rollout_completes_during_a_node_upgrade() {
 #[test]
 fn per_request_and_interval_modes_agree_on_server_errors() {
     let of = |mode: &str| {
-        let text = scenario::resolved(&scenario(&rollout_table("flagger", ""), HALF_ERRORS)).to_owned();
+        let text =
+            scenario::resolved(&rollout_scenario(&rollout_table("flagger", ""), HALF_OF_REQUESTS_FAIL_TOML)).to_owned();
         let overrides = [format!("app.web.traffic.users.mode=\"{mode}\"")];
         let scenario = scenario::parse("mode", &text, &overrides, None).unwrap_or_else(|refused| panic!("{refused}"));
         let outcome = common::run(&scenario, 3);

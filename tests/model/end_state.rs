@@ -1,11 +1,12 @@
-//! What a run reports about its end: completion, duration, extra capacity, rollbacks, windows and faults.
+//! Tests what a run reports at its end: completion, duration, extra capacity, rollbacks, maintenance windows and
+//! faults.
 
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::outcome::{DURATION, Outcome, UpgradeResult, Verdict};
 
 use crate::common::run;
 
-const CLUSTER: &str = r#"
+const BASE_SCENARIO_TOML: &str = r#"
 schema = 1
 cluster.version = { from = "1.34.1", to = "1.35.0" }
 cluster.control_plane.replicas = 1
@@ -17,7 +18,7 @@ app.web = { replicas = 3, pdb = { max_unavailable = 1 } }
 const CONTROL_PLANE_STAGE: &str = r#"{ groups = "masters", steps = ["terminate", { gate = ["control-plane"] }] }"#;
 
 pub fn parse(strategy: &str, overrides: &[&str]) -> Result<Scenario, String> {
-    let text = format!("{CLUSTER}strategy.name = \"{strategy}\"\n");
+    let text = format!("{BASE_SCENARIO_TOML}strategy.name = \"{strategy}\"\n");
     let overrides: Vec<String> = overrides.iter().map(|&text| text.to_owned()).collect();
     scenario::parse("test.toml", &text, &overrides, None).map_err(|refused| refused.to_string())
 }
@@ -36,8 +37,8 @@ fn worker_counts(outcome: &Outcome) -> Vec<(&str, u64, u64)> {
     own.map(|nodes| (nodes.version.as_str(), nodes.nodes, nodes.ready)).collect()
 }
 
-fn fault_at_progress(share: &str) -> String {
-    format!(r#"fault=[{{ kind = "bad-image", target = "workers", at = "{share}", lasting = "never" }}]"#)
+fn bad_image_fault_at_progress(percentage: &str) -> String {
+    format!(r#"fault=[{{ kind = "bad-image", target = "workers", at = "{percentage}", lasting = "never" }}]"#)
 }
 
 #[test]
@@ -138,7 +139,7 @@ fn a_rollback_is_reported_with_its_duration_once_every_pool_is_back() {
 fn fault_at_a_percentage_fires_when_that_many_workers_are_processed() {
     for strategy in ["kops", "kubeadm", "gke-surge", "eks-managed", "eksctl", "aks-rolling", "blue-green-manual"] {
         for (share, drains) in [("1%", 1), ("50%", 3), ("51%", 4)] {
-            let outcome = outcome(strategy, &[&fault_at_progress(share)]);
+            let outcome = outcome(strategy, &[&bad_image_fault_at_progress(share)]);
             let [fault] = &outcome.faults_fired[..] else { panic!("{strategy}: {:?}", outcome.never_struck) };
             let steps = outcome.upgrade.steps.iter().filter(|step| step.unit.starts_with("workers-"));
             let mut ends: Vec<f64> =
@@ -150,8 +151,8 @@ fn fault_at_a_percentage_fires_when_that_many_workers_are_processed() {
 }
 
 #[test]
-fn a_failed_upgrade_tells_ready_nodes_from_those_that_never_joined() {
-    let outcome = outcome("gke-surge", &[&fault_at_progress("50%"), "strategy.node_timeout=10m"]);
+fn a_failed_upgrade_counts_ready_and_never_joined_nodes_separately() {
+    let outcome = outcome("gke-surge", &[&bad_image_fault_at_progress("50%"), "strategy.node_timeout=10m"]);
     assert_eq!((outcome.upgrade.result, outcome.upgrade.rolled_back), (UpgradeResult::Failed, false));
     assert_eq!(worker_counts(&outcome), [("1.34.1", 3, 3), ("1.35.0", 4, 3)]);
     assert_eq!(outcome.faults_fired[0].fault, "bad-image at workers");
@@ -159,16 +160,18 @@ fn a_failed_upgrade_tells_ready_nodes_from_those_that_never_joined() {
 
 #[test]
 fn unreached_fault_percentage_is_reported_and_zero_is_rejected() {
-    let idle = outcome("none", &[&fault_at_progress("50%"), "limits.horizon=10m"]);
+    let idle = outcome("none", &[&bad_image_fault_at_progress("50%"), "limits.horizon=10m"]);
     assert_eq!(idle.never_struck, ["bad-image at workers, scheduled for 50% of the upgrade"]);
     assert!(
-        parse("kops", &[&fault_at_progress("0%")]).is_err() && parse("kops", &[&fault_at_progress("101%")]).is_err()
+        parse("kops", &[&bad_image_fault_at_progress("0%")]).is_err()
+            && parse("kops", &[&bad_image_fault_at_progress("101%")]).is_err()
     );
 }
 
 #[test]
 fn max_duration_price_and_fault_percentage_survive_resolving() {
-    let overrides = ["objective.max_duration=30h", "node_pool.workers.price_per_hour=0.5", &fault_at_progress("50%")];
+    let overrides =
+        ["objective.max_duration=30h", "node_pool.workers.price_per_hour=0.5", &bad_image_fault_at_progress("50%")];
     let scenario = load("gke-blue-green", &overrides);
     let again = scenario::parse("test.toml", scenario::resolved(&scenario), &[], None).expect("it reads back");
     assert_eq!(again.limits, scenario.limits);

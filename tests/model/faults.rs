@@ -1,4 +1,4 @@
-//! The effect of each kind of fault, compared with the same run without it.
+//! Tests the effect of each kind of fault by comparing runs with and without the fault.
 
 use rollproof::observe::trace::Trace;
 use rollproof::scenario::{self, Scenario};
@@ -69,8 +69,8 @@ fn run_traced(scenario: &Scenario, seed: u64) -> (Outcome, Trace) {
 }
 
 /// The times of the matching trace events, in seconds.
-fn event_times(trace: &Trace, is: impl Fn(&Fact) -> bool) -> Vec<f64> {
-    trace.records.iter().filter(|record| is(&record.fact)).map(|record| record.at.secs_f64()).collect()
+fn event_times(trace: &Trace, matches_event: impl Fn(&Fact) -> bool) -> Vec<f64> {
+    trace.records.iter().filter(|record| matches_event(&record.fact)).map(|record| record.at.secs_f64()).collect()
 }
 
 fn injection_time(trace: &Trace) -> f64 {
@@ -186,11 +186,11 @@ fn an_image_that_crashes_after_it_was_ready_loses_requests_though_old_pods_serve
     assert!(outcome.requests.lost > 0);
 }
 
-/// A cluster without an upgrade, with the fault `strike` and a synthetic probe that writes to each etcd member.
-fn scenario_with_etcd_probe(strike: &str) -> Scenario {
+/// A cluster without an upgrade, with the fault `fault_toml` and a synthetic probe that writes to each etcd member.
+fn scenario_with_etcd_probe(fault_toml: &str) -> Scenario {
     let puts = "[[probe]]\nname = \"puts\"\nkind = \"etcd-put\"\ntarget = \"each-member\"\n\
                 interval = \"200ms\"\nfrom = \"30s\"\nuntil = \"150s\"\n";
-    scenario_with_overrides("none", &format!("{puts}{strike}"), &["strategy.start='3m'"])
+    scenario_with_overrides("none", &format!("{puts}{fault_toml}"), &["strategy.start='3m'"])
 }
 
 /// The latency of each etcd put that was sent in this interval, in seconds, or `None` for a failed put.

@@ -10,15 +10,15 @@ use rollproof::fidelity::{Work, bundled, cases, compare};
 use serde_json::Value;
 
 /// Seeds per configuration: few enough to be fast, but enough to reject a metric with four repetitions.
-const SEEDS: u64 = 60;
+const SEEDS_PER_CONFIGURATION: u64 = 60;
 
 fn read_measurements(files: &[&str]) -> Vec<Line> {
     let texts = bundled().filter(|(name, _)| files.contains(name));
     texts.flat_map(|(name, text)| read(name, text).expect("it reads")).collect()
 }
 
-fn run_comparison(lines: Vec<Line>, seeds: u64, jobs: usize) -> Fidelity {
-    let cases = cases(lines).unwrap_or_else(|problems| panic!("{problems}"));
+fn compare_with_measurements(measurements: Vec<Line>, seeds: u64, jobs: usize) -> Fidelity {
+    let cases = cases(measurements).unwrap_or_else(|problems| panic!("{problems}"));
     compare(&cases, false, Work { seeds, jobs, progress: &|_, _| {}, stop: None })
         .unwrap_or_else(|failed| panic!("{failed}"))
 }
@@ -94,24 +94,24 @@ fn bundled_measurements_parse_and_cover_every_experiment() {
 #[test]
 fn measured_failover_fits_and_tripled_times_are_rejected() {
     let measured = read_measurements(&["leasekill.jsonl"]);
-    assert!(run_comparison(measured.clone(), SEEDS, 2).fits);
+    assert!(compare_with_measurements(measured.clone(), SEEDS_PER_CONFIGURATION, 2).fits);
     let mut late = measured;
     for line in &mut late {
         line.result.iter_mut().for_each(|(key, value)| triple_measured_durations(value, key));
     }
-    let late = run_comparison(late, SEEDS, 2);
+    let late = compare_with_measurements(late, SEEDS_PER_CONFIGURATION, 2);
     assert!(!late.fits);
     assert!(late.first.is_some_and(|first| first.starts_with("leasekill: \"fail-over\"")));
 }
 
 #[test]
-fn files_with_times_tripled_are_refused_whatever_the_experiment() {
+fn measurements_with_tripled_times_fail_the_fidelity_check_in_every_experiment() {
     for (name, _) in bundled() {
         let mut late = read_measurements(&[name]);
         for line in &mut late {
             line.result.iter_mut().for_each(|(key, value)| triple_measured_durations(value, key));
         }
-        let late = run_comparison(late, 10 * SEEDS, 0);
+        let late = compare_with_measurements(late, 10 * SEEDS_PER_CONFIGURATION, 0);
         let off = all_metrics(&late).filter(|row| row.verdict == Verdict::Off).count();
         assert!(!late.fits && off > 0, "{name}: {off} rows refused");
     }
@@ -119,17 +119,17 @@ fn files_with_times_tripled_are_refused_whatever_the_experiment() {
 
 #[test]
 fn swapped_loss_causes_are_rejected_by_the_affected_metrics() {
-    let honest = run_comparison(read_measurements(&["drainone.jsonl"]), 200, 0);
+    let honest = compare_with_measurements(read_measurements(&["drainone.jsonl"]), 200, 0);
     let mut wrong = read_measurements(&["drainone.jsonl"]);
     wrong.iter_mut().for_each(|line| swap_outcomes(line, "refused", "timeout"));
-    let wrong = run_comparison(wrong, 200, 0);
+    let wrong = compare_with_measurements(wrong, 200, 0);
     for name in ["refused", "black hole"] {
         let (before, after) = (min_p_value(&honest, name), min_p_value(&wrong, name));
         assert!(before > 1e-4 && after < 1e-6, "{name}: {before} before, {after} after");
     }
     let mut wrong = read_measurements(&["rollout.jsonl"]);
     wrong.iter_mut().for_each(|line| swap_outcomes(line, "refused", "reset"));
-    assert!(!run_comparison(wrong, 200, 0).fits);
+    assert!(!compare_with_measurements(wrong, 200, 0).fits);
 }
 
 /// `count` synthetic metrics, each with three measurements from a uniform distribution that is 10 s wide. The simulated
@@ -214,10 +214,10 @@ fn threads_and_the_order_of_experiments_change_nothing() {
     let mut turned = all();
     turned.reverse();
     turned.sort_by_key(|line| line.experiment != "rollout");
-    let one = run_comparison(all(), 20, 1);
-    assert_eq!(one, run_comparison(all(), 20, 3));
+    let one = compare_with_measurements(all(), 20, 1);
+    assert_eq!(one, compare_with_measurements(all(), 20, 3));
     let names = |found: &Fidelity| found.families.iter().map(|family| family.name).collect::<Vec<_>>();
-    assert_eq!(names(&one), names(&run_comparison(turned, 20, 2)));
+    assert_eq!(names(&one), names(&compare_with_measurements(turned, 20, 2)));
 }
 
 /// The simulated medians of the named metrics of an experiment with these parameters.
@@ -225,7 +225,7 @@ fn simulated_medians<const N: usize>(experiment: &str, params: &str, metric_name
     let result = r#"{"load": {"counts": {"ok": 1, "refused": 0, "reset": 0, "timeout": 0}, "sent": 1},
         "members": {"m1": {"longest_ok_gap": [1.0, 0.0], "failed": 1, "failed_sent": [0.0, 1.0], "fail_after": 7}}}"#;
     let line = format!(r#"{{"experiment": "{experiment}", "params": {params}, "result": {result}}}"#);
-    let found = run_comparison(read("x", &line.replace('\n', " ")).expect("it reads"), 60, 2);
+    let found = compare_with_measurements(read("x", &line.replace('\n', " ")).expect("it reads"), 60, 2);
     metric_names.map(|name| all_metrics(&found).find(|row| row.name == name).and_then(|row| row.median).expect(name))
 }
 
@@ -301,7 +301,7 @@ fn measurements_with_null_or_empty_fields_are_accepted() {
         r#"{"experiment":"coredns","params":{},"result":{"fresh":null,"reused":null}}"#,
         r#"{"experiment":"etcdset","params":{},"result":{"gap_secs":null,"steps":[]}}"#,
     ];
-    let found = run_comparison(read("x", &lines.join("\n")).expect("it is JSON"), 3, 2);
+    let found = compare_with_measurements(read("x", &lines.join("\n")).expect("it is JSON"), 3, 2);
     assert_eq!(found.families.len(), CATALOG.len());
 }
 
@@ -334,7 +334,7 @@ fn invalid_experiment_parameters_are_reported_with_their_line() {
 
 #[cfg(feature = "cli")]
 mod page {
-    use super::{read_measurements, run_comparison};
+    use super::{compare_with_measurements, read_measurements};
     use rollproof::fidelity::judge::judge;
     use rollproof::fidelity::report::{Family, Fidelity, PublicCase, Repetition, Setting, Totals};
     use rollproof::report::look::Look;
@@ -385,14 +385,14 @@ mod page {
     #[test]
     fn fidelity_report_fits_80_columns_without_truncation() {
         let all = read_measurements(&rollproof::fidelity::bundled().map(|(name, _)| name).collect::<Vec<_>>());
-        let page = fidelity_text::render(&run_comparison(all, 20, 0), false);
+        let page = fidelity_text::render(&compare_with_measurements(all, 20, 0), false);
         assert!(page.lines().all(|line| line.chars().count() <= 80), "{page}");
         assert!(!page.contains('…'), "nothing is cut:\n{page}");
     }
 
     #[test]
     fn fidelity_json_keeps_its_stable_keys() {
-        let found = run_comparison(read_measurements(&["leasekill.jsonl"]), 20, 1);
+        let found = compare_with_measurements(read_measurements(&["leasekill.jsonl"]), 20, 1);
         let value: serde_json::Value = serde_json::from_str(&json::render(&found)).expect("it is JSON");
         let keys =
             |value: &serde_json::Value| value.as_object().expect("an object").keys().cloned().collect::<Vec<_>>();
@@ -410,7 +410,7 @@ mod page {
 
     #[test]
     fn fidelity_plot_has_its_result_in_the_title_and_is_deterministic() {
-        let found = run_comparison(read_measurements(&["leasekill.jsonl"]), 20, 1);
+        let found = compare_with_measurements(read_measurements(&["leasekill.jsonl"]), 20, 1);
         let svg = fidelity_plot::svg(&found.families[0]).expect("it draws");
         assert!(
             svg.contains("leasekill: simulation fits the measurements for all 2 metrics") && svg.contains("fail-over"),

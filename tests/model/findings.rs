@@ -10,7 +10,7 @@ use rollproof::sim::findings::Finding;
 use rollproof::sim::outcome::Verdict;
 use rollproof::sim::{Outcome, Watch};
 
-const CLIENTS: &str = "traffic.users = { from = \"pool:clients\", rps = 20 }";
+const CLIENT_TRAFFIC_TOML: &str = "traffic.users = { from = \"pool:clients\", rps = 20 }";
 const SAFE_WORKLOAD_KEYS: &str = "replicas = 2\nreadiness = {}\npre_stop = \"10s\"\npdb = { max_unavailable = 1 }";
 
 fn try_shop_scenario(strategy: &str, apps: &str) -> Result<Scenario, scenario::Refused> {
@@ -26,23 +26,24 @@ fn shop_scenario(strategy: &str, apps: &str) -> Scenario {
     try_shop_scenario(strategy, apps).unwrap_or_else(|refused| panic!("{refused}"))
 }
 
-/// A workload with clients.
+/// The TOML of a workload with the settings in `keys` and clients that send 20 requests per second.
 fn workload_with_clients(name: &str, keys: &str) -> String {
-    format!("[app.{name}]\n{keys}\n{CLIENTS}\n")
+    format!("[app.{name}]\n{keys}\n{CLIENT_TRAFFIC_TOML}\n")
 }
 
-fn run(plan: &Scenario) -> Outcome {
-    review::run(plan, 1, Watch { trace: true, ..Watch::default() }).expect("the scenario runs").outcome
+fn run_first_seed(scenario: &Scenario) -> Outcome {
+    review::run(scenario, 1, Watch { trace: true, ..Watch::default() }).expect("the scenario runs").outcome
 }
 
 fn finding_ids(findings: &[Finding]) -> Vec<(&str, &str)> {
     findings.iter().map(|finding| (finding.id.as_str(), finding.cause)).collect()
 }
 
-fn run_advise_until(plan: &Scenario, over: &(dyn Fn() -> bool + Sync)) -> Advice {
+fn run_advise_until(plan: &Scenario, is_out_of_time: &(dyn Fn() -> bool + Sync)) -> Advice {
     let (stop, mut question) = (AtomicBool::new(false), Question::default());
     question.seeds = 4;
-    let mut work = Work { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over, journal: &mut NoJournal };
+    let mut work =
+        Work { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: is_out_of_time, journal: &mut NoJournal };
     advise(plan, &question, &mut work).expect("the search ends")
 }
 
@@ -55,7 +56,7 @@ fn advised_settings(advice: &Advice) -> Vec<String> {
 }
 
 #[test]
-fn every_blocker_is_reported_with_what_the_remaining_drains_would_do() {
+fn every_drain_blocker_is_reported_with_the_findings_of_the_remaining_drains() {
     let apps = [
         workload_with_clients("ledger", &SAFE_WORKLOAD_KEYS.replace("max_unavailable = 1", "min_available = 2")),
         workload_with_clients("scratch", &format!("{SAFE_WORKLOAD_KEYS}\nlocal_data = true")),
@@ -63,7 +64,7 @@ fn every_blocker_is_reported_with_what_the_remaining_drains_would_do() {
         workload_with_clients("web", &SAFE_WORKLOAD_KEYS.replace("10s", "0s")),
         workload_with_clients("api", SAFE_WORKLOAD_KEYS),
     ];
-    let outcome = run(&shop_scenario("kubeadm", &apps.concat()));
+    let outcome = run_first_seed(&shop_scenario("kubeadm", &apps.concat()));
     let mut found = finding_ids(&outcome.findings);
     found[..2].sort_unstable();
     let expected = [
@@ -80,8 +81,10 @@ fn every_blocker_is_reported_with_what_the_remaining_drains_would_do() {
 #[test]
 fn a_causal_chain_mentions_only_the_pods_of_its_own_workload() {
     let names = ["basket", "coupon", "till", "audit"];
-    let outcome =
-        run(&shop_scenario("eks-managed", &names.map(|name| workload_with_clients(name, "readiness = {}")).concat()));
+    let outcome = run_first_seed(&shop_scenario(
+        "eks-managed",
+        &names.map(|name| workload_with_clients(name, "readiness = {}")).concat(),
+    ));
     let of_findings = outcome.findings.iter().map(|finding| &finding.chain);
     assert_eq!(outcome.findings.len(), names.len());
     for chain in of_findings.chain(outcome.reasons.iter().map(|reason| &reason.cause)) {
@@ -95,7 +98,8 @@ fn an_outage_says_what_the_replacement_pod_waited_for_and_names_the_callers() {
     let details = |keys: &str| {
         let db =
             format!("[app.db]\n{keys}\nreadiness = {{ period = \"1s\" }}\ntraffic.web = {{ from = \"app:web\" }}\n");
-        let outcome = run(&shop_scenario("kubeadm", &(db + &workload_with_clients("web", SAFE_WORKLOAD_KEYS))));
+        let outcome =
+            run_first_seed(&shop_scenario("kubeadm", &(db + &workload_with_clients("web", SAFE_WORKLOAD_KEYS))));
         assert_eq!(
             (finding_ids(&outcome.findings), &outcome.findings[0].affects),
             (vec![("outage:db", "single-replica")], &vec!["web".to_owned()])
@@ -115,7 +119,7 @@ fn a_broken_ingress_controller_is_one_finding_that_affects_its_backends() {
         )
     };
     let apps = format!("[app.ingress]\nrouter = \"nginx\"\nreadiness = {{}}\n{}{}", backend("api"), backend("web"));
-    let outcome = run(&shop_scenario("kubeadm", &apps));
+    let outcome = run_first_seed(&shop_scenario("kubeadm", &apps));
     assert_eq!(finding_ids(&outcome.findings), [("outage:ingress", "single-replica")]);
     assert_eq!(outcome.findings[0].affects, ["api", "web"]);
 }
@@ -123,7 +127,7 @@ fn a_broken_ingress_controller_is_one_finding_that_affects_its_backends() {
 #[test]
 fn an_accepted_finding_stays_listed_and_hides_nothing_else() {
     let verdict = |accept: &str, apps: &[String]| {
-        let outcome = run(&shop_scenario("kubeadm", &format!("accept = [\"{accept}\"]\n{}", apps.concat())));
+        let outcome = run_first_seed(&shop_scenario("kubeadm", &format!("accept = [\"{accept}\"]\n{}", apps.concat())));
         let open = outcome.findings.iter().filter(|finding| !finding.accepted).map(|finding| finding.id.clone());
         assert!(!outcome.findings.is_empty());
         (outcome.verdict, open.collect::<Vec<_>>().join(" "))
@@ -150,7 +154,7 @@ fn accepting_the_finding_of_an_unknown_workload_is_an_error() {
 }
 
 #[test]
-fn a_single_server_gets_a_second_replica_rather_than_a_long_sleep() {
+fn single_replica_workload_is_advised_a_second_replica_not_a_long_prestop_sleep() {
     let advice = run_advise(&shop_scenario(
         "eks-managed",
         &(workload_with_clients("web", "readiness = {}\ngrace = \"3s\"")
@@ -271,12 +275,12 @@ proptest! {
             |(index, keys)| workload_with_clients(&format!("app{index}"), keys)
         );
         let plan = shop_scenario(strategy, &apps.collect::<String>());
-        let before = run(&plan);
+        let before = run_first_seed(&plan);
         prop_assert_eq!(before.findings.is_empty(), before.verdict != Verdict::Refuted);
 
         let advice = run_advise(&plan);
         let changed = scenario::parse("changed.toml", &advice.document, &[], None).unwrap();
-        let after = run(&changed);
+        let after = run_first_seed(&changed);
         prop_assert!(!advice.holds() || after.verdict == Verdict::Holds);
         for ((old, new), keys) in plan.spec.apps.iter().zip(changed.spec.apps.iter()).zip(&workloads) {
             prop_assert!(new.replicas == old.replicas || keys.contains("stateless"));
@@ -295,9 +299,9 @@ fn a_workloads_own_limit_accepts_its_outage_only_up_to_that_duration() {
     let cache = |keys: &str| {
         workload_with_clients("cache", &format!("replicas = 1\nstart_up = \"20s\"\nreadiness = {{}}\n{keys}"))
     };
-    let seconds = run(&shop_scenario("kubeadm", &cache(""))).requests.exposed_s as u64;
+    let seconds = run_first_seed(&shop_scenario("kubeadm", &cache(""))).requests.exposed_s as u64;
     let limited = |seconds: u64, more: &str| {
-        run(&shop_scenario("kubeadm", &(cache(&format!("max_exposed = \"{seconds}s\"")) + more)))
+        run_first_seed(&shop_scenario("kubeadm", &(cache(&format!("max_exposed = \"{seconds}s\"")) + more)))
     };
     let within = limited(seconds + 1, "");
     assert_eq!((within.verdict, within.findings[0].accepted), (Verdict::Holds, true));

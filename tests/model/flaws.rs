@@ -13,45 +13,45 @@ use rollproof::sim::outcome::Verdict;
 /// chain must contain.
 struct PlantedFlaw {
     name: &'static str,
-    faults: u32,
-    law: &'static str,
-    says: &'static str,
+    fault_count: u32,
+    invariant: &'static str,
+    expected_text: &'static str,
 }
 
-const fn flaw(name: &'static str, invariant: &'static str, expected_text: &'static str) -> PlantedFlaw {
-    PlantedFlaw { name, faults: 0, law: invariant, says: expected_text }
+const fn planted_flaw(name: &'static str, invariant: &'static str, expected_text: &'static str) -> PlantedFlaw {
+    PlantedFlaw { name, fault_count: 0, invariant, expected_text }
 }
 
-const FLAWS: &[PlantedFlaw] = &[
-    flaw("no-pre-stop", "no-exposure", "(refused)"),
-    flaw("too-short-pre-stop", "no-exposure", "(refused)"),
-    flaw("pre-stop-fills-grace", "no-exposure", "was killed with SIGKILL"),
-    flaw("deaf-to-sigterm", "no-exposure", "was killed with SIGKILL"),
-    flaw("exits-at-sigterm", "no-exposure", "(reset)"),
-    flaw("single-replica", "no-exposure", "(no-endpoint)"),
-    flaw("all-on-one-node", "no-exposure", "(no-endpoint)"),
-    flaw("ready-before-warm", "no-exposure", "was added to the Service endpoints"),
-    flaw("no-drain", "no-exposure", "began shutting down"),
-    flaw("budget-equals-replicas", "completion", "blocks eviction"),
-    flaw("one-node-less", "completion", "blocks eviction"),
-    flaw("workers-at-once", "no-exposure", "was marked terminating in the Service endpoints"),
-    flaw("kubelets-before-masters", "version-skew", "a 1.15.7 component connected to the"),
-    flaw("masters-at-once", "etcd-quorum", "1 of 3 etcd voting members are up"),
-    flaw("no-backup", "completion", "the API server is not responding"),
-    flaw("surge-without-quota", "completion", "instance quota is exhausted"),
-    flaw("webhook-on-lost-node", "completion", "rejects CREATE pods"),
-    flaw("ingress-exits", "no-exposure", "received SIGTERM"),
-    flaw("ingress-on-host-ports", "no-exposure", "began shutting down"),
-    flaw("recreate", "no-exposure", "began terminating"),
-    flaw("masters-without-surge", "etcd-quorum", "fault 1 was injected"),
-    flaw("short-post-drain-delay", "no-exposure", "(black-hole)"),
-    flaw("metrics-drained", "no-exposure", "(overload)"),
-    flaw("leader-killed", "api-path", "lost leadership"),
-    flaw("tcp-health-check", "api-path", "began shutting down"),
-    flaw("drained-without-controllers", "no-exposure", "drain of"),
-    flaw("surge-in-another-zone", "completion", "Pending"),
-    flaw("pools-share-a-budget", "completion", "error when evicting pod web"),
-    PlantedFlaw { name: "no-spare-voter", faults: 1, law: "etcd-quorum", says: "etcd-member-stop" },
+const PLANTED_FLAWS: &[PlantedFlaw] = &[
+    planted_flaw("no-pre-stop", "no-exposure", "(refused)"),
+    planted_flaw("too-short-pre-stop", "no-exposure", "(refused)"),
+    planted_flaw("pre-stop-fills-grace", "no-exposure", "was killed with SIGKILL"),
+    planted_flaw("deaf-to-sigterm", "no-exposure", "was killed with SIGKILL"),
+    planted_flaw("exits-at-sigterm", "no-exposure", "(reset)"),
+    planted_flaw("single-replica", "no-exposure", "(no-endpoint)"),
+    planted_flaw("all-on-one-node", "no-exposure", "(no-endpoint)"),
+    planted_flaw("ready-before-warm", "no-exposure", "was added to the Service endpoints"),
+    planted_flaw("no-drain", "no-exposure", "began shutting down"),
+    planted_flaw("budget-equals-replicas", "completion", "blocks eviction"),
+    planted_flaw("one-node-less", "completion", "blocks eviction"),
+    planted_flaw("workers-at-once", "no-exposure", "was marked terminating in the Service endpoints"),
+    planted_flaw("kubelets-before-masters", "version-skew", "a 1.15.7 component connected to the"),
+    planted_flaw("masters-at-once", "etcd-quorum", "1 of 3 etcd voting members are up"),
+    planted_flaw("no-backup", "completion", "the API server is not responding"),
+    planted_flaw("surge-without-quota", "completion", "instance quota is exhausted"),
+    planted_flaw("webhook-on-lost-node", "completion", "rejects CREATE pods"),
+    planted_flaw("ingress-exits", "no-exposure", "received SIGTERM"),
+    planted_flaw("ingress-on-host-ports", "no-exposure", "began shutting down"),
+    planted_flaw("recreate", "no-exposure", "began terminating"),
+    planted_flaw("masters-without-surge", "etcd-quorum", "fault 1 was injected"),
+    planted_flaw("short-post-drain-delay", "no-exposure", "(black-hole)"),
+    planted_flaw("metrics-drained", "no-exposure", "(overload)"),
+    planted_flaw("leader-killed", "api-path", "lost leadership"),
+    planted_flaw("tcp-health-check", "api-path", "began shutting down"),
+    planted_flaw("drained-without-controllers", "no-exposure", "drain of"),
+    planted_flaw("surge-in-another-zone", "completion", "Pending"),
+    planted_flaw("pools-share-a-budget", "completion", "error when evicting pod web"),
+    PlantedFlaw { name: "no-spare-voter", fault_count: 1, invariant: "etcd-quorum", expected_text: "etcd-member-stop" },
 ];
 
 fn load_flaw_scenario(name: &str) -> Scenario {
@@ -62,9 +62,9 @@ fn load_flaw_scenario(name: &str) -> Scenario {
 fn run_proof(plan: &Scenario, flaw: &PlantedFlaw) -> Proof {
     // One kind of fault is enough to expose these flaws, and keeps the proof fast.
     let kinds = ask::kinds(&["etcd-member-stop".to_owned()]).expect("a kind");
-    let laws = (flaw.faults > 0).then(|| vec![flaw.law]);
+    let laws = (flaw.fault_count > 0).then(|| vec![flaw.invariant]);
     let ask = Ask {
-        faults: flaw.faults,
+        faults: flaw.fault_count,
         kinds,
         laws,
         seeds: 50,
@@ -81,13 +81,13 @@ fn run_proof(plan: &Scenario, flaw: &PlantedFlaw) -> Proof {
 
 #[test]
 fn every_planted_flaw_is_refuted_and_every_repaired_scenario_passes() {
-    for flaw in FLAWS {
+    for flaw in PLANTED_FLAWS {
         let proof = run_proof(&load_flaw_scenario(flaw.name), flaw);
         assert_eq!(proof.verdict, Verdict::Refuted, "{}: {}", flaw.name, proof.finding);
         let found = proof.counterexample.unwrap_or_else(|| panic!("{}: no run shows it", flaw.name));
-        assert_eq!(found.law, flaw.law, "{}", flaw.name);
-        assert_eq!(found.faults as u32, flaw.faults, "{}", flaw.name);
-        assert!(found.chain.iter().any(|line| line.contains(flaw.says)), "{}: {:#?}", flaw.name, found.chain);
+        assert_eq!(found.law, flaw.invariant, "{}", flaw.name);
+        assert_eq!(found.faults as u32, flaw.fault_count, "{}", flaw.name);
+        assert!(found.chain.iter().any(|line| line.contains(flaw.expected_text)), "{}: {:#?}", flaw.name, found.chain);
         let twin = run_proof(&load_flaw_scenario(&format!("{}-repaired", flaw.name)), flaw);
         assert_eq!(twin.verdict, Verdict::Holds, "{}-repaired: {}", flaw.name, twin.finding);
     }
@@ -101,7 +101,7 @@ fn no_prestop_is_harmless_if_the_app_outwaits_the_slowest_kube_proxy() {
         let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("scenarios/flaws/no-pre-stop.toml");
         let changes: Vec<String> = changes.iter().map(|change| (*change).to_owned()).collect();
         let plan = scenario::load(&path, &changes, None).unwrap_or_else(|refused| panic!("{refused}"));
-        run_proof(&plan, &flaw("no-pre-stop", "no-exposure", "")).verdict
+        run_proof(&plan, &planted_flaw("no-pre-stop", "no-exposure", "")).verdict
     };
     let waits = "app.web.reaction='2s'";
     assert_eq!(proof(&["app.web.reaction='10s'"]), Verdict::Holds, "slack of seconds");
@@ -116,7 +116,7 @@ fn flaws_folder_contains_exactly_the_flawed_and_repaired_pairs() {
     let found: BTreeSet<String> =
         files.filter_map(|file| file.path().file_stem().map(|stem| stem.to_string_lossy().into_owned())).collect();
     let twins = |flaw: &PlantedFlaw| [flaw.name.to_owned(), format!("{}-repaired", flaw.name)];
-    assert_eq!(found, FLAWS.iter().flat_map(twins).collect());
+    assert_eq!(found, PLANTED_FLAWS.iter().flat_map(twins).collect());
 }
 
 /// Property-based search: among random mutations of a repaired scenario, it finds the planted flaw and shrinks it to a
@@ -130,14 +130,14 @@ mod shrinking {
     use rollproof::api::cases::{Case, seeds};
     use toml::{Table, Value};
 
-    const CASES: u32 = 1_000;
+    const PROPERTY_TEST_CASE_COUNT: u32 = 1_000;
     /// The maximum number of non-empty lines in a shrunk scenario.
-    const LINES_MAX: usize = 25;
+    const MAX_SHRUNK_SCENARIO_LINES: usize = 25;
 
     /// Selects the flaws that need no fault and run in milliseconds. `metrics-drained` needs 28 lines and a hundred
     /// times as long, because it has an autoscaled workload, its load and a metrics server.
     fn is_cheap_to_search(flaw: &PlantedFlaw) -> bool {
-        flaw.faults == 0 && flaw.name != "metrics-drained"
+        flaw.fault_count == 0 && flaw.name != "metrics-drained"
     }
 
     /// A scenario key's path and its value, or `None` if the key is absent.
@@ -179,9 +179,12 @@ mod shrinking {
         }
     }
 
-    fn with_changes<'l>(table: &Table, leaves: impl IntoIterator<Item = &'l KeyChange>) -> Option<Scenario> {
+    fn scenario_with_key_changes<'l>(
+        table: &Table,
+        changes: impl IntoIterator<Item = &'l KeyChange>,
+    ) -> Option<Scenario> {
         let mut table = table.clone();
-        leaves.into_iter().for_each(|(path, value)| apply_change(&mut table, path, value.as_ref()));
+        changes.into_iter().for_each(|(path, value)| apply_change(&mut table, path, value.as_ref()));
         scenario::parse("near.toml", &table.to_string(), &[], None).ok()
     }
 
@@ -194,14 +197,15 @@ mod shrinking {
     fn any_mutation_of_repaired(flaw: &PlantedFlaw, all_changes: &[KeyChange]) -> impl Strategy<Value = Case> + use<> {
         let repaired = scenario_table(&format!("{}-repaired", flaw.name));
         let own = diff_keys(&repaired, &scenario_table(flaw.name));
-        let others =
-            all_changes.iter().filter(|leaf| !own.contains(leaf) && with_changes(&repaired, [*leaf]).is_some());
+        let others = all_changes
+            .iter()
+            .filter(|leaf| !own.contains(leaf) && scenario_with_key_changes(&repaired, [*leaf]).is_some());
         let chances = own.iter().map(|_| 0.5).chain(others.clone().map(|_| 0.05));
         let which: Vec<_> = chances.map(proptest::bool::weighted).collect();
         let leaves: Vec<KeyChange> = own.iter().chain(others).cloned().collect();
         (which, seeds()).prop_filter_map("it is valid", move |(which, seed)| {
             let taken = leaves.iter().zip(which).filter(|(_, taken)| *taken).map(|(leaf, _)| leaf);
-            with_changes(&repaired, taken).map(|scenario| Case { scenario, seed })
+            scenario_with_key_changes(&repaired, taken).map(|scenario| Case { scenario, seed })
         })
     }
 
@@ -212,10 +216,12 @@ mod shrinking {
         repairs: &[KeyChange],
         case: &Case,
     ) -> Result<(), TestCaseError> {
-        let breaks = case.run().is_ok_and(|outcome| outcome.reasons.iter().any(|reason| reason.law == flaw.law));
+        let breaks = case.run().is_ok_and(|outcome| outcome.reasons.iter().any(|reason| reason.law == flaw.invariant));
         let whole: Table = case.toml().parse().expect("it is TOML");
-        let mended =
-            || with_changes(&whole, repairs).and_then(|scenario| Case { scenario, seed: case.seed }.run().ok());
+        let mended = || {
+            scenario_with_key_changes(&whole, repairs)
+                .and_then(|scenario| Case { scenario, seed: case.seed }.run().ok())
+        };
         match breaks && mended().is_some_and(|outcome| outcome.verdict == Verdict::Holds) {
             true => Err(TestCaseError::fail(format!("{} is to blame", flaw.name))),
             false => Ok(()),
@@ -227,10 +233,13 @@ mod shrinking {
         let of = |flaw: &PlantedFlaw| {
             diff_keys(&scenario_table(&format!("{}-repaired", flaw.name)), &scenario_table(flaw.name))
         };
-        let all: Vec<KeyChange> = FLAWS.iter().flat_map(of).collect();
-        for flaw in FLAWS.iter().filter(|flaw| is_cheap_to_search(flaw)) {
+        let all: Vec<KeyChange> = PLANTED_FLAWS.iter().flat_map(of).collect();
+        for flaw in PLANTED_FLAWS.iter().filter(|flaw| is_cheap_to_search(flaw)) {
             let repairs = diff_keys(&scenario_table(flaw.name), &scenario_table(&format!("{}-repaired", flaw.name)));
-            let search = Search::new(flaw.name).cases(CASES).folder(env!("CARGO_TARGET_TMPDIR")).fewest_keys();
+            let search = Search::new(flaw.name)
+                .cases(PROPERTY_TEST_CASE_COUNT)
+                .folder(env!("CARGO_TARGET_TMPDIR"))
+                .fewest_keys();
             let searched = search
                 .find(&any_mutation_of_repaired(flaw, &all), |case| fail_if_repairs_fix_the_case(flaw, &repairs, case));
             let found = match searched {
@@ -239,7 +248,7 @@ mod shrinking {
             };
             let toml = found.case.toml();
             let lines = toml.lines().filter(|line| !line.is_empty()).count();
-            assert!(lines <= LINES_MAX, "{}: {lines} lines\n{toml}", flaw.name);
+            assert!(lines <= MAX_SHRUNK_SCENARIO_LINES, "{}: {lines} lines\n{toml}", flaw.name);
         }
     }
 }

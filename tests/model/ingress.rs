@@ -62,7 +62,7 @@ rps = 400
 }
 
 const GRACEFUL_SHUTDOWN: &str = "pre_stop = \"15s\"\non_sigterm = \"drain\"";
-const ABRUPT_EXIT: &str = "pre_stop = \"0s\"\non_sigterm = \"exit\"";
+const ABRUPT_EXIT_TOML: &str = "pre_stop = \"0s\"\non_sigterm = \"exit\"";
 
 fn lost_requests(scenario: &Scenario, seed: u64) -> u64 {
     let outcome = run(scenario, seed);
@@ -90,7 +90,7 @@ fn graceful_ingress_and_backend_lose_no_requests() {
 /// A request lost at either hop counts, so a graceful backend does not make up for an abrupt front tier.
 #[test]
 fn abrupt_ingress_exit_loses_requests_despite_a_graceful_backend() {
-    let finished = finished(&ingress_scenario("envoy", "front", GRACEFUL_SHUTDOWN, ABRUPT_EXIT, ""), 1, true);
+    let finished = finished(&ingress_scenario("envoy", "front", GRACEFUL_SHUTDOWN, ABRUPT_EXIT_TOML, ""), 1, true);
     assert_conserved(&finished.outcome);
     let trace = finished.trace.expect("it was asked for");
     let mut lost = 0;
@@ -110,7 +110,8 @@ fn abrupt_ingress_exit_loses_requests_despite_a_graceful_backend() {
 fn slower_ingress_sync_loses_more_requests_to_an_abrupt_backend() {
     let once = |router: &str| format!("{{ preset = \"{router}\", next_tries = 0 }}");
     let of = |router: &str| {
-        let text = scenario::resolved(&ingress_scenario("envoy", "web", ABRUPT_EXIT, GRACEFUL_SHUTDOWN, "")).to_owned();
+        let text =
+            scenario::resolved(&ingress_scenario("envoy", "web", ABRUPT_EXIT_TOML, GRACEFUL_SHUTDOWN, "")).to_owned();
         let overrides = [format!("app.front.router={}", once(router))];
         let scenario = scenario::parse("lag", &text, &overrides, None).unwrap_or_else(|refused| panic!("{refused}"));
         (1..=4).map(|seed| lost_requests(&scenario, seed)).sum::<u64>()
@@ -122,7 +123,7 @@ fn slower_ingress_sync_loses_more_requests_to_an_abrupt_backend() {
 /// Source: nginx `proxy_next_upstream error timeout`: a refused connection is retried on the next pod.
 #[test]
 fn ingress_retries_hide_refused_and_reset_connections() {
-    let scenario = ingress_scenario("nginx", "web", ABRUPT_EXIT, GRACEFUL_SHUTDOWN, "");
+    let scenario = ingress_scenario("nginx", "web", ABRUPT_EXIT_TOML, GRACEFUL_SHUTDOWN, "");
     for seed in 1..=4 {
         let outcome = run(&scenario, seed);
         assert_eq!(outcome.requests.by_cause.get(Loss::Refused.name()), None, "{:?}", outcome.requests.by_cause);
@@ -138,7 +139,7 @@ fn interval_and_per_request_modes_agree_behind_an_ingress() {
         for rolled in ["web", "front"] {
             let moments = |mode: &str, first: u64| {
                 let group = format!("{group}\nconnections = \"{connections}\"\nmode = \"{mode}\"");
-                let scenario = ingress_scenario("envoy", rolled, ABRUPT_EXIT, ABRUPT_EXIT, &group);
+                let scenario = ingress_scenario("envoy", rolled, ABRUPT_EXIT_TOML, ABRUPT_EXIT_TOML, &group);
                 let lost: Vec<f64> = (first..first + seeds).map(|seed| lost_requests(&scenario, seed) as f64).collect();
                 let mean = lost.iter().sum::<f64>() / seeds as f64;
                 let spread = lost.iter().map(|lost| (lost - mean) * (lost - mean)).sum::<f64>() / (seeds - 1) as f64;
@@ -154,7 +155,7 @@ fn interval_and_per_request_modes_agree_behind_an_ingress() {
 #[test]
 fn frontend_calling_the_service_uses_its_nodes_kube_proxy_rules() {
     let careful = lost_requests(&ingress_scenario("none", "web", GRACEFUL_SHUTDOWN, GRACEFUL_SHUTDOWN, ""), 2);
-    let abrupt = lost_requests(&ingress_scenario("none", "web", ABRUPT_EXIT, GRACEFUL_SHUTDOWN, ""), 2);
+    let abrupt = lost_requests(&ingress_scenario("none", "web", ABRUPT_EXIT_TOML, GRACEFUL_SHUTDOWN, ""), 2);
     assert_eq!(careful, 0);
     assert!(abrupt > 0);
 }

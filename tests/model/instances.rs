@@ -70,7 +70,7 @@ fn launched_workers(trace: &Trace) -> Vec<NodeId> {
 /// EKS fails the update with "NodeCreationFailure". Its documentation gives no time limit, so the model estimates 15
 /// min.
 #[test]
-fn a_surge_that_the_quota_refuses_fails_eks_after_its_limit_with_the_old_nodes_untouched() {
+fn eks_update_fails_and_keeps_old_nodes_if_the_quota_blocks_the_surge() {
     let scenario = base_scenario("eks-managed", "[cluster.cloud]\nquota = 6");
     let (outcome, trace) = run_traced(&scenario, 1);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Failed);

@@ -1,4 +1,4 @@
-//! The operations at the crate root, as a team's test suite uses them.
+//! Tests the functions exported at the crate root, as a user's test suite would call them.
 
 use std::path::Path;
 
@@ -11,10 +11,10 @@ use rollproof::{
 use crate::common::load;
 
 /// Three replicas with a PodDisruptionBudget, but no preStop hook.
-const WEB: &str = "scenarios/shop/web.yaml";
+const WEB_MANIFEST_PATH: &str = "scenarios/shop/web.yaml";
 
 fn web_scenario() -> Scenario {
-    Scenario::from_manifests(&[WEB], &ImportOptions::default()).expect("the manifest is valid")
+    Scenario::from_manifests(&[WEB_MANIFEST_PATH], &ImportOptions::default()).expect("the manifest is valid")
 }
 
 fn quick_prove_options() -> ProveOptions {
@@ -29,7 +29,7 @@ fn a_failed_test_of_manifests_names_the_file_the_object_and_the_fix() {
     for error in [of_run, of_proof].map(|result| result.expect_err("web has no preStop hook")) {
         let text = format!("{error:?}");
         assert_eq!(error.verdict(), Verdict::Refuted);
-        assert!(text.contains(&format!("\n{WEB}:")) && text.contains("Deployment shop/web"), "{text}");
+        assert!(text.contains(&format!("\n{WEB_MANIFEST_PATH}:")) && text.contains("Deployment shop/web"), "{text}");
         assert!(text.contains("\n  fix: ") && text.contains("preStop"), "{text}");
     }
 }
@@ -52,7 +52,7 @@ fn missing_manifests_are_an_error() {
 #[test]
 fn an_import_applies_the_facts_file_and_keeps_its_warnings() {
     let folder = tempfile::tempdir().expect("a temporary directory");
-    std::fs::copy(WEB, folder.path().join("web.yaml")).expect("the manifest is copied");
+    std::fs::copy(WEB_MANIFEST_PATH, folder.path().join("web.yaml")).expect("the manifest is copied");
     let facts = "[workload.'shop/web']\non_sigterm = 'drain'\n[workload.'shop/gone']\nstart_up = '5s'\n";
     std::fs::write(folder.path().join(rollproof::import::FACTS_FILE), facts).expect("the file is written");
     let scenario = Scenario::from_manifests(&[folder.path()], &ImportOptions::default()).expect("the input is valid");
@@ -65,14 +65,14 @@ fn advise_fixes_imported_manifests_and_rejects_an_unknown_key_in_the_keep_option
     let mut options = AdviseOptions::default();
     options.seeds = 2;
     let advice = web_scenario().advise(&options).expect("it runs");
-    assert!(advice.holds() && advice.places["web"].starts_with(WEB), "{advice:?}");
+    assert!(advice.holds() && advice.places["web"].starts_with(WEB_MANIFEST_PATH), "{advice:?}");
     Scenario::from_toml(&advice.document).expect("it is valid").run(1).expect("it runs").ensure_holds().expect("holds");
     options.keep = vec!["app.web.replicsa".to_owned()];
     assert!(matches!(web_scenario().advise(&options), Err(SearchError::Mistaken(why)) if why.contains("replicsa")));
 }
 
 #[test]
-fn a_builder_from_a_scenario_changes_only_what_it_is_told_to() {
+fn scenario_to_builder_changes_only_the_settings_that_are_set() {
     for scenario in [web_scenario(), load("book-ch18", &[])] {
         assert_eq!(scenario.to_builder().build().expect("it is valid").hash, scenario.hash);
         let changed = scenario.to_builder().app(App::new("extra")).strategy("gke-surge").build().expect("it is valid");

@@ -42,7 +42,7 @@ tail = \"10s\"
 }
 
 /// Overrides for a kOps upgrade that replaces the workers one at a time.
-const KOPS_WORKER_UPGRADE: [&str; 2] =
+const KOPS_WORKER_UPGRADE_OVERRIDES: [&str; 2] =
     ["cluster.version.to=\"1.29.5\"", "strategy={ name = \"kops\", instance_groups = \"workers\" }"];
 
 /// The node names of all pods of a workload that were ever bound.
@@ -67,8 +67,8 @@ replicas = 6
 spread = \"hosts\"
 ";
     let only_workers = [
-        KOPS_WORKER_UPGRADE[0],
-        KOPS_WORKER_UPGRADE[1],
+        KOPS_WORKER_UPGRADE_OVERRIDES[0],
+        KOPS_WORKER_UPGRADE_OVERRIDES[1],
         "node_pool.gpu.upgrade=false",
         "node_pool.spare.upgrade=false",
     ];
@@ -129,13 +129,13 @@ fn creations_and_deletions(finished: &Finished, app: &str) -> (Vec<f64>, Vec<f64
     (created, gone)
 }
 
-const BARE_PODS: &str = "[app.tool]\nkind = \"Pod\"\nreplicas = 4\n";
+const BARE_PODS_TOML: &str = "[app.tool]\nkind = \"Pod\"\nreplicas = 4\n";
 
 /// Source: kubectl `pkg/drain/filters.go` unreplicatedFilter: no pod on the node is evicted, not even those with a
 /// controller.
 #[test]
 fn kubectl_refuses_a_node_with_bare_pods_before_it_evicts_anything() {
-    let apps = format!("{BARE_PODS}[app.web]\nreplicas = 4\n");
+    let apps = format!("{BARE_PODS_TOML}[app.web]\nreplicas = 4\n");
     let refused = run_drain(&apps, "").outcome;
     assert_eq!((refused.upgrade.result, refused.pods.moves), (UpgradeResult::Failed, 0));
     let why = refused.upgrade.blocker.unwrap_or_default();
@@ -153,10 +153,10 @@ fn kubectl_refuses_a_node_with_bare_pods_before_it_evicts_anything() {
 /// is reported.
 #[test]
 fn kubectl_refuses_data_in_an_empty_dir_unless_it_may_delete_it() {
-    let apps = format!("{BARE_PODS}[app.cache]\nreplicas = 4\nlocal_data = true\n");
+    let apps = format!("{BARE_PODS_TOML}[app.cache]\nreplicas = 4\nlocal_data = true\n");
     let why = run_drain(&apps, "").outcome.upgrade.blocker.unwrap_or_default();
     assert!(why.contains("--force") && why.contains("--delete-emptydir-data"), "both at once: {why}");
-    let both = format!("{BARE_PODS}local_data = true\n");
+    let both = format!("{BARE_PODS_TOML}local_data = true\n");
     let why = run_drain(&both, "").outcome.upgrade.blocker.unwrap_or_default();
     assert!(why.contains("--delete-emptydir-data") && !why.contains("--force"), "{why}");
     let taken = run_drain("[app.cache]\nreplicas = 4\nlocal_data = true\n", ", delete_emptydir_data = true");
@@ -183,7 +183,7 @@ fn job_replaces_an_evicted_pod_after_its_backoff() {
 fn bare_pods_stop_a_kubeadm_drain_without_force_but_not_kops() {
     let upgrade = |strategy: &str| {
         let strategy = format!("strategy={{ {strategy} }}");
-        let plan = three_pool_scenario(BARE_PODS, &["cluster.version.to=\"1.29.5\"", &strategy]);
+        let plan = three_pool_scenario(BARE_PODS_TOML, &["cluster.version.to=\"1.29.5\"", &strategy]);
         (finished(&plan, 1, false).outcome, all(&plan))
     };
     let (by_the_book, found) = upgrade("name = \"kubeadm\"");
@@ -201,8 +201,8 @@ fn bare_pods_stop_a_kubeadm_drain_without_force_but_not_kops() {
 
 /// Bare pods have no controller to roll them out, so such a stage must fail instead of waiting forever.
 #[test]
-fn a_plan_cannot_roll_bare_pods_out() {
-    let ended = run_upgrade(BARE_PODS, "name = \"plan\", stage = [{ rollout = \"tool\" }]").outcome.upgrade;
+fn a_rollout_stage_fails_for_bare_pods() {
+    let ended = run_upgrade(BARE_PODS_TOML, "name = \"plan\", stage = [{ rollout = \"tool\" }]").outcome.upgrade;
     let why = ended.blocker.unwrap_or_default();
     assert!(ended.result == UpgradeResult::Failed && why.contains("cannot roll out `tool`"), "{why}");
 }
@@ -239,14 +239,15 @@ fn suggested_pdb_fits_the_workload_kind() {
 
 #[test]
 fn bare_pods_and_jobs_round_trip_and_reject_rollout_keys() {
-    let apps = format!("{BARE_PODS}[app.batch]\nkind = \"Job\"\nlocal_data = true\npdb = {{ min_available = 1 }}\n");
+    let apps =
+        format!("{BARE_PODS_TOML}[app.batch]\nkind = \"Job\"\nlocal_data = true\npdb = {{ min_available = 1 }}\n");
     assert_reads_back(&three_pool_scenario(&apps, &[]));
     for (key, said) in [
         ("restart_at = \"1m\"", "has no rolling restart"),
         ("hpa = { max = 3 }", "cannot be autoscaled"),
         ("rollout = { max_surge = 1 }", "have no update strategy"),
     ] {
-        let refused = try_three_pool_scenario(&format!("{BARE_PODS}{key}\n"), &[]).map(|_| ()).expect_err(key);
+        let refused = try_three_pool_scenario(&format!("{BARE_PODS_TOML}{key}\n"), &[]).map(|_| ()).expect_err(key);
         assert!(refused.contains(said), "{key}: {refused}");
     }
 }

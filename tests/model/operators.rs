@@ -1,4 +1,5 @@
-//! Replicated applications, operators and product profiles, from the manifests to the outcome of the upgrade.
+//! Tests replicated applications, their operators and their profiles (such as Kafka or PostgreSQL), from the manifests
+//! to the outcome of the upgrade.
 
 use rollproof::import::{Files, Imported, Options, import};
 use rollproof::scenario::{self, Scenario};
@@ -7,38 +8,39 @@ use rollproof::sim::outcome::{UpgradeResult, Verdict};
 
 use crate::common::{assert_conserved, load, run};
 
-fn object(api: &str, kind: &str, metadata: &str, rest: &str) -> String {
-    format!("---\n{{apiVersion: {api}, kind: {kind}, metadata: {{{metadata}}}, {rest}}}\n")
+fn object_yaml(api_version: &str, kind: &str, metadata: &str, extra_fields: &str) -> String {
+    format!("---\n{{apiVersion: {api_version}, kind: {kind}, metadata: {{{metadata}}}, {extra_fields}}}\n")
 }
 
-fn nodes(count: u32) -> String {
+fn nodes_yaml(count: u32) -> String {
     let status = "status: {allocatable: {cpu: '8', memory: 32Gi, pods: '110'}, nodeInfo: {kubeletVersion: v1.33.4}}";
     let metadata = |index| format!("name: n{index}, labels: {{kubernetes.io/hostname: n{index}}}");
-    (1..=count).map(|index| object("v1", "Node", &metadata(index), status)).collect()
+    (1..=count).map(|index| object_yaml("v1", "Node", &metadata(index), status)).collect()
 }
 
 /// Three replicas with a preStop sleep and a Service, and with these further fields in the container.
-fn workload(kind: &str, name: &str, container: &str) -> String {
+fn workload_yaml(kind: &str, name: &str, container_fields: &str) -> String {
     let (metadata, labels) = (format!("name: {name}"), format!("{{app: {name}}}"));
     let hook = "lifecycle: {preStop: {sleep: {seconds: 15}}}";
-    let pod = format!("{{metadata: {{labels: {labels}}}, spec: {{containers: [{{name: a, {hook}, {container}}}]}}}}");
+    let pod =
+        format!("{{metadata: {{labels: {labels}}}, spec: {{containers: [{{name: a, {hook}, {container_fields}}}]}}}}");
     let spec = format!("spec: {{replicas: 3, selector: {{matchLabels: {labels}}}, template: {pod}}}");
-    object("apps/v1", kind, &metadata, &spec)
-        + &object("v1", "Service", &metadata, &format!("spec: {{selector: {labels}, ports: [{{port: 80}}]}}"))
+    object_yaml("apps/v1", kind, &metadata, &spec)
+        + &object_yaml("v1", "Service", &metadata, &format!("spec: {{selector: {labels}, ports: [{{port: 80}}]}}"))
 }
 
-fn pdb(name: &str, limit: &str) -> String {
+fn pdb_yaml(name: &str, limit: &str) -> String {
     let spec = format!("spec: {{{limit}, selector: {{matchLabels: {{app: {name}}}}}}}");
-    object("policy/v1", "PodDisruptionBudget", &format!("name: {name}"), &spec)
+    object_yaml("policy/v1", "PodDisruptionBudget", &format!("name: {name}"), &spec)
 }
 
 /// A Deployment that survives drains and calls `address`.
-fn client(address: &str) -> String {
-    let container = format!("image: web, {PROBE}, env: [{{name: STORE_ADDR, value: '{address}'}}]");
-    workload("Deployment", "web", &container) + &pdb("web", "maxUnavailable: 1")
+fn client_deployment_yaml(address: &str) -> String {
+    let container = format!("image: web, {READINESS_PROBE_YAML}, env: [{{name: STORE_ADDR, value: '{address}'}}]");
+    workload_yaml("Deployment", "web", &container) + &pdb_yaml("web", "maxUnavailable: 1")
 }
 
-const PROBE: &str = "readinessProbe: {tcpSocket: {port: 80}, periodSeconds: 5}";
+const READINESS_PROBE_YAML: &str = "readinessProbe: {tcpSocket: {port: 80}, periodSeconds: 5}";
 
 fn manifest_files(manifests: &str) -> Files {
     Files::of_text("all.yaml", manifests).expect("valid YAML")
@@ -65,44 +67,54 @@ fn quorum_breaks(outcome: &Outcome) -> u64 {
     outcome.applications.values().map(|application| application.quorum_breaks).sum()
 }
 
-fn postgres(spec: &str) -> String {
-    nodes(3) + &client("db-rw:5432") + &object("postgresql.cnpg.io/v1", "Cluster", "name: db", &format!("spec: {spec}"))
+fn postgres_cluster_yaml(spec: &str) -> String {
+    nodes_yaml(3)
+        + &client_deployment_yaml("db-rw:5432")
+        + &object_yaml("postgresql.cnpg.io/v1", "Cluster", "name: db", &format!("spec: {spec}"))
 }
 
-fn kafka(brokers: u32, settings: &str) -> String {
+fn kafka_cluster_yaml(brokers: u32, settings: &str) -> String {
     let config = "listeners: [{port: 9092}], config: {default.replication.factor: 3, min.insync.replicas: 2}";
     let pool = format!("spec: {{replicas: {brokers}, roles: [broker, controller]}}");
-    nodes(brokers)
-        + &client("bus-kafka-bootstrap:9092")
-        + &object("kafka.strimzi.io/v1", "Kafka", "name: bus", &format!("spec: {{kafka: {{{config}, {settings}}}}}"))
-        + &object("kafka.strimzi.io/v1", "KafkaNodePool", "name: main, labels: {strimzi.io/cluster: bus}", &pool)
+    nodes_yaml(brokers)
+        + &client_deployment_yaml("bus-kafka-bootstrap:9092")
+        + &object_yaml(
+            "kafka.strimzi.io/v1",
+            "Kafka",
+            "name: bus",
+            &format!("spec: {{kafka: {{{config}, {settings}}}}}"),
+        )
+        + &object_yaml("kafka.strimzi.io/v1", "KafkaNodePool", "name: main, labels: {strimzi.io/cluster: bus}", &pool)
 }
 
 #[test]
 fn a_single_postgres_instance_blocks_the_drain_until_its_pdb_is_disabled() {
-    assert_eq!(simulate(&postgres("{instances: 1}")).upgrade.result, UpgradeResult::Stalled);
-    assert_eq!(simulate(&postgres("{instances: 1, enablePDB: false}")).upgrade.result, UpgradeResult::Completed);
+    assert_eq!(simulate(&postgres_cluster_yaml("{instances: 1}")).upgrade.result, UpgradeResult::Stalled);
+    assert_eq!(
+        simulate(&postgres_cluster_yaml("{instances: 1, enablePDB: false}")).upgrade.result,
+        UpgradeResult::Completed
+    );
 }
 
 #[test]
 fn a_postgres_primary_switches_over_when_its_node_is_cordoned() {
-    let outcome = simulate(&postgres("{instances: 2}"));
+    let outcome = simulate(&postgres_cluster_yaml("{instances: 2}"));
     assert_eq!(outcome.upgrade.result, UpgradeResult::Completed);
     assert!(outcome.applications["db"].leader_changes > 0 && outcome.requests.exposed_s > 0.0);
 }
 
 #[test]
 fn brokers_that_are_ready_before_they_catch_up_lose_quorum_despite_their_pdb() {
-    let early = simulate(&kafka(5, ""));
+    let early = simulate(&kafka_cluster_yaml(5, ""));
     assert!(quorum_breaks(&early) > 0 && early.verdict == Verdict::Refuted);
-    let late = simulate(&kafka(5, "readinessProbe: {initialDelaySeconds: 330}"));
+    let late = simulate(&kafka_cluster_yaml(5, "readinessProbe: {initialDelaySeconds: 330}"));
     assert_eq!((quorum_breaks(&late), late.upgrade.result), (0, UpgradeResult::Completed));
 }
 
 #[test]
-fn a_fact_replaces_the_assumed_catch_up_time() {
+fn a_facts_file_entry_replaces_the_assumed_replica_catch_up_time() {
     let facts = "[workload.\"default/bus-main\".replication]\ncatch_up = \"1s\"\n";
-    let files = manifest_files(&kafka(5, "")).with_facts("facts.toml", facts).expect("valid facts");
+    let files = manifest_files(&kafka_cluster_yaml(5, "")).with_facts("facts.toml", facts).expect("valid facts");
     assert_eq!(quorum_breaks(&run(&imported_scenario(&files), 1)), 0);
 }
 
@@ -113,9 +125,14 @@ fn a_denied_eviction_fails_a_drain_that_does_not_retry() {
         let webhook = "webhooks: [{name: a.strimzi.io, failurePolicy: Ignore, \
                        clientConfig: {service: {name: cleaner, namespace: default, port: 80}}, \
                        rules: [{operations: [CREATE], resources: [pods/eviction], apiGroups: ['']}]}]";
-        let manifests = kafka(3, "")
-            + &workload("Deployment", "cleaner", &format!("image: 'quay.io/strimzi/drain-cleaner:1.4.0', {env}"))
-            + &object("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", "name: cleaner", webhook);
+        let manifests = kafka_cluster_yaml(3, "")
+            + &workload_yaml("Deployment", "cleaner", &format!("image: 'quay.io/strimzi/drain-cleaner:1.4.0', {env}"))
+            + &object_yaml(
+                "admissionregistration.k8s.io/v1",
+                "ValidatingWebhookConfiguration",
+                "name: cleaner",
+                webhook,
+            );
         let options = Options { strategy: Some("aks-rolling".to_owned()), ..Options::default() };
         let text = import(&manifest_files(&manifests), &options).expect("it imports").scenario;
         run(&scenario::parse("imported.toml", &text, &[], None).expect("it loads"), 1).upgrade.result
@@ -129,12 +146,12 @@ fn longhorn_releases_a_cordoned_node_unless_it_has_the_last_copy() {
         let class = format!("provisioner: driver.longhorn.io, parameters: {{numberOfReplicas: '{copies}'}}");
         let manager = "spec: {selector: {matchLabels: {app: manager}}, \
                        template: {metadata: {labels: {app: manager}}, spec: {containers: [{name: a, image: a}]}}}";
-        let manifests = nodes(3)
-            + &client("")
-            + &object("storage.k8s.io/v1", "StorageClass", "name: disks", &class)
-            + &object("v1", "PersistentVolumeClaim", "name: data", "spec: {storageClassName: disks}")
-            + &object("apps/v1", "DaemonSet", "name: longhorn-manager", manager)
-            + &object("longhorn.io/v1beta2", "Setting", "name: node-drain-policy", &format!("value: {policy}"));
+        let manifests = nodes_yaml(3)
+            + &client_deployment_yaml("")
+            + &object_yaml("storage.k8s.io/v1", "StorageClass", "name: disks", &class)
+            + &object_yaml("v1", "PersistentVolumeClaim", "name: data", "spec: {storageClassName: disks}")
+            + &object_yaml("apps/v1", "DaemonSet", "name: longhorn-manager", manager)
+            + &object_yaml("longhorn.io/v1beta2", "Setting", "name: node-drain-policy", &format!("value: {policy}"));
         simulate(&manifests).upgrade.result
     };
     assert_eq!(upgrade(3, "block-if-contains-last-replica"), UpgradeResult::Completed);
@@ -143,11 +160,11 @@ fn longhorn_releases_a_cordoned_node_unless_it_has_the_last_copy() {
 }
 
 #[test]
-fn a_pdb_that_lets_two_of_three_members_go_loses_their_quorum() {
+fn a_pdb_that_allows_evicting_two_of_three_members_breaks_quorum() {
     for image in ["quay.io/coreos/etcd", "zookeeper", "hashicorp/vault", "bitnami/redis-sentinel", "rabbitmq"] {
         let probe = "readinessProbe: {tcpSocket: {port: 80}, initialDelaySeconds: 120}";
-        let members = nodes(3) + &workload("StatefulSet", "store", &format!("image: {image}, {probe}"));
-        let breaks = |limit| quorum_breaks(&simulate(&(members.clone() + &pdb("store", limit))));
+        let members = nodes_yaml(3) + &workload_yaml("StatefulSet", "store", &format!("image: {image}, {probe}"));
+        let breaks = |limit| quorum_breaks(&simulate(&(members.clone() + &pdb_yaml("store", limit))));
         assert!(breaks("minAvailable: 1") > 0, "{image}");
         assert_eq!(breaks("maxUnavailable: 1"), 0, "{image}");
     }
@@ -156,12 +173,15 @@ fn a_pdb_that_lets_two_of_three_members_go_loses_their_quorum() {
 #[test]
 fn a_service_that_selects_the_leader_has_no_endpoint_during_a_failover() {
     let service = "spec: {selector: {app: locks, role: leader}, ports: [{port: 80}]}";
-    let manifests = nodes(3)
-        + &workload("StatefulSet", "locks", &format!("image: locks, {PROBE}"))
-        + &pdb("locks", "maxUnavailable: 1");
+    let manifests = nodes_yaml(3)
+        + &workload_yaml("StatefulSet", "locks", &format!("image: locks, {READINESS_PROBE_YAML}"))
+        + &pdb_yaml("locks", "maxUnavailable: 1");
     assert_eq!(simulate(&manifests).verdict, Verdict::Holds);
-    let outcome =
-        simulate(&(manifests + &object("v1", "Service", "name: locks-leader", service) + &client("locks-leader:80")));
+    let outcome = simulate(
+        &(manifests
+            + &object_yaml("v1", "Service", "name: locks-leader", service)
+            + &client_deployment_yaml("locks-leader:80")),
+    );
     assert!(outcome.applications["locks"].no_leader_s > 0.0 && outcome.verdict == Verdict::Refuted);
 }
 
@@ -170,11 +190,11 @@ fn operators_that_wait_for_recovery_keep_the_quorum() {
     let elasticsearch = "spec: {nodeSets: [{name: all, count: 3}]}";
     let ceph = "spec: {mon: {count: 3}, disruptionManagement: {managePodBudgets: true}, storage: {useAllNodes: true}}";
     for resource in [
-        object("elasticsearch.k8s.elastic.co/v1", "Elasticsearch", "name: logs", elasticsearch),
-        object("ceph.rook.io/v1", "CephCluster", "name: ceph", ceph),
-        object("rabbitmq.com/v1beta1", "RabbitmqCluster", "name: queue", "spec: {replicas: 3}"),
+        object_yaml("elasticsearch.k8s.elastic.co/v1", "Elasticsearch", "name: logs", elasticsearch),
+        object_yaml("ceph.rook.io/v1", "CephCluster", "name: ceph", ceph),
+        object_yaml("rabbitmq.com/v1beta1", "RabbitmqCluster", "name: queue", "spec: {replicas: 3}"),
     ] {
-        let outcome = simulate(&(nodes(4) + &resource));
+        let outcome = simulate(&(nodes_yaml(4) + &resource));
         assert_eq!((quorum_breaks(&outcome), outcome.upgrade.result), (0, UpgradeResult::Completed), "{resource}");
     }
 }
@@ -185,7 +205,7 @@ fn every_shipped_profile_is_valid_and_names_its_sources() {
     for entry in std::fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         let text = std::fs::read_to_string(&path).unwrap();
-        if let Err(error) = manifest_files(&nodes(1)).with_profile(&path.to_string_lossy(), &text) {
+        if let Err(error) = manifest_files(&nodes_yaml(1)).with_profile(&path.to_string_lossy(), &text) {
             panic!("{error}");
         }
         assert!(text.contains("\nsources = ["), "{}", path.display());
@@ -198,9 +218,9 @@ const LEDGER_PROFILE: &str = "schema = 1\nname = \"ledger\"\nproduct = \"Ledger\
 
 #[test]
 fn a_users_profile_makes_a_workload_a_replicated_application() {
-    let manifests = nodes(3)
-        + &workload("StatefulSet", "books", &format!("image: 'example.com/ledger:2', {PROBE}"))
-        + &pdb("books", "maxUnavailable: 1");
+    let manifests = nodes_yaml(3)
+        + &workload_yaml("StatefulSet", "books", &format!("image: 'example.com/ledger:2', {READINESS_PROBE_YAML}"))
+        + &pdb_yaml("books", "maxUnavailable: 1");
     assert!(simulate(&manifests).applications.is_empty());
     let files = manifest_files(&manifests).with_profile("ledger.toml", LEDGER_PROFILE).expect("a valid profile");
     assert!(quorum_breaks(&run(&imported_scenario(&files), 1)) > 0);
@@ -208,7 +228,8 @@ fn a_users_profile_makes_a_workload_a_replicated_application() {
 
 #[test]
 fn a_malformed_profile_is_refused_with_its_file_line_and_cause() {
-    let refused = manifest_files(&nodes(1)).with_profile("ledger.toml", &LEDGER_PROFILE.replace("majority", "most"));
+    let refused =
+        manifest_files(&nodes_yaml(1)).with_profile("ledger.toml", &LEDGER_PROFILE.replace("majority", "most"));
     let message = refused.expect_err("it is refused").to_string();
     assert!(message.contains("ledger.toml:7") && message.contains("majority"), "{message}");
 }

@@ -7,66 +7,66 @@ use rollproof::api::{Found, Search};
 use rollproof::scenario;
 use rollproof::sim::outcome::Verdict;
 
-const CASES: u32 = 1_000;
-const LINES_MAX: usize = 25;
+const PROPERTY_TEST_CASE_COUNT: u32 = 1_000;
+const MAX_SHRUNK_SCENARIO_LINES: usize = 25;
 
 struct PlantedFlaw {
     name: &'static str,
     /// Whether a scenario's TOML has this flaw, in the `web` workload or the strategy.
-    has: fn(&str) -> bool,
-    mended: &'static [&'static str],
+    is_present_in: fn(&str) -> bool,
+    fix_overrides: &'static [&'static str],
 }
 
-const FLAWS: &[PlantedFlaw] = &[
+const PLANTED_FLAWS: &[PlantedFlaw] = &[
     PlantedFlaw {
         name: "no-pre-stop",
-        has: |toml| !web_table(toml).contains("pre_stop"),
-        mended: &["app.web.pre_stop='10s'"],
+        is_present_in: |toml| !web_table(toml).contains("pre_stop"),
+        fix_overrides: &["app.web.pre_stop='10s'"],
     },
     PlantedFlaw {
         name: "pre-stop-fills-grace",
-        has: |toml| web_table(toml).contains("pre_stop = \"20s\"\ngrace = \"20s\""),
-        mended: &["app.web.grace='60s'"],
+        is_present_in: |toml| web_table(toml).contains("pre_stop = \"20s\"\ngrace = \"20s\""),
+        fix_overrides: &["app.web.grace='60s'"],
     },
     PlantedFlaw {
         name: "single-replica",
-        has: |toml| web_table(toml).contains("replicas = 1\n"),
-        mended: &["app.web.replicas=2", "app.web.pdb={max_unavailable=1}"],
+        is_present_in: |toml| web_table(toml).contains("replicas = 1\n"),
+        fix_overrides: &["app.web.replicas=2", "app.web.pdb={max_unavailable=1}"],
     },
     PlantedFlaw {
         name: "budget-equals-replicas",
-        has: |toml| web_table(toml).contains("min_available"),
-        mended: &["app.web.pdb={max_unavailable=1}"],
+        is_present_in: |toml| web_table(toml).contains("min_available"),
+        fix_overrides: &["app.web.pdb={max_unavailable=1}"],
     },
     PlantedFlaw {
         name: "all-on-one-node",
-        has: |toml| web_table(toml).contains("together"),
-        mended: &["app.web.spread='hosts'", "app.web.pdb={max_unavailable=1}"],
+        is_present_in: |toml| web_table(toml).contains("together"),
+        fix_overrides: &["app.web.spread='hosts'", "app.web.pdb={max_unavailable=1}"],
     },
     PlantedFlaw {
         name: "no-drain",
-        has: |toml| toml.contains("in-place-no-drain"),
-        mended: &["strategy.name='kops-1.15'"],
+        is_present_in: |toml| toml.contains("in-place-no-drain"),
+        fix_overrides: &["strategy.name='kops-1.15'"],
     },
     PlantedFlaw {
         name: "deaf-to-sigterm",
-        has: |toml| web_table(toml).contains("on_sigterm = \"ignore\""),
-        mended: &["app.web.on_sigterm='drain'"],
+        is_present_in: |toml| web_table(toml).contains("on_sigterm = \"ignore\""),
+        fix_overrides: &["app.web.on_sigterm='drain'"],
     },
     PlantedFlaw {
         name: "masters-in-parallel",
-        has: |toml| toml.contains("masters-parallel"),
-        mended: &["strategy.name='kops-1.15'"],
+        is_present_in: |toml| toml.contains("masters-parallel"),
+        fix_overrides: &["strategy.name='kops-1.15'"],
     },
     PlantedFlaw {
         name: "exits-at-sigterm",
-        has: |toml| web_table(toml).contains("on_sigterm = \"exit\""),
-        mended: &["app.web.on_sigterm='drain'"],
+        is_present_in: |toml| web_table(toml).contains("on_sigterm = \"exit\""),
+        fix_overrides: &["app.web.on_sigterm='drain'"],
     },
     PlantedFlaw {
         name: "no-readiness-probe",
-        has: |toml| !web_table(toml).contains("readiness"),
-        mended: &["app.web.readiness={period='2s',failure_threshold=2}"],
+        is_present_in: |toml| !web_table(toml).contains("readiness"),
+        fix_overrides: &["app.web.readiness={period='2s',failure_threshold=2}"],
     },
 ];
 
@@ -79,17 +79,18 @@ fn web_table(toml: &str) -> &str {
 /// The property for which the search seeks a counterexample. It fails if the scenario has the flaw, is refuted, and
 /// holds once the flaw is fixed.
 fn fail_if_flaw_alone_refutes(flaw: &PlantedFlaw, case: &Case) -> Result<(), TestCaseError> {
-    if !(flaw.has)(&case.toml()) || case.run()?.verdict != Verdict::Refuted {
+    if !(flaw.is_present_in)(&case.toml()) || case.run()?.verdict != Verdict::Refuted {
         return Ok(());
     }
-    match case.with(flaw.mended)?.run()?.verdict {
+    match case.with(flaw.fix_overrides)?.run()?.verdict {
         Verdict::Holds => Err(TestCaseError::fail(format!("{} is to blame", flaw.name))),
         Verdict::Refuted | Verdict::Undecided => Ok(()),
     }
 }
 
 fn search_for_flaw(flaw: &PlantedFlaw) -> Box<Found> {
-    let search = Search::new(flaw.name).cases(CASES).folder(env!("CARGO_TARGET_TMPDIR")).fewest_keys();
+    let search =
+        Search::new(flaw.name).cases(PROPERTY_TEST_CASE_COUNT).folder(env!("CARGO_TARGET_TMPDIR")).fewest_keys();
     match search.find(&cases(), |case| fail_if_flaw_alone_refutes(flaw, case)) {
         Ok(drawn) => panic!("{}: not found in {drawn} cases", flaw.name),
         Err(unsound) => unsound.found().unwrap_or_else(|| panic!("{}: no case was drawn", flaw.name)),
@@ -98,17 +99,22 @@ fn search_for_flaw(flaw: &PlantedFlaw) -> Box<Found> {
 
 #[test]
 fn every_flaw_is_found_and_shrunk_to_a_short_scenario() {
-    for flaw in FLAWS {
+    for flaw in PLANTED_FLAWS {
         let found = search_for_flaw(flaw);
         println!("{}: case {}, seed {}\n{}", flaw.name, found.drawn, found.case.seed, found.case.toml());
-        assert!(found.case.toml().lines().count() <= LINES_MAX, "{}:\n{}", flaw.name, found.case.toml());
+        assert!(
+            found.case.toml().lines().count() <= MAX_SHRUNK_SCENARIO_LINES,
+            "{}:\n{}",
+            flaw.name,
+            found.case.toml()
+        );
         assert!(fail_if_flaw_alone_refutes(flaw, &found.case).is_err(), "{}:\n{}", flaw.name, found.case.toml());
     }
 }
 
 #[test]
 fn a_counterexample_is_a_file_that_replays_by_the_command_that_is_printed() {
-    let found = search_for_flaw(&PlantedFlaw { name: "replayed", ..FLAWS[2] });
+    let found = search_for_flaw(&PlantedFlaw { name: "replayed", ..PLANTED_FLAWS[2] });
     let file = found.file.clone().expect("it is written");
     let read = scenario::load(&file, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
     let (here, there) = (found.case.run().expect("it runs"), read.run(found.case.seed).expect("it runs"));
@@ -118,8 +124,8 @@ fn a_counterexample_is_a_file_that_replays_by_the_command_that_is_printed() {
 }
 
 #[test]
-fn the_same_search_finds_the_same_case() {
-    let (one, other) = (search_for_flaw(&FLAWS[0]), search_for_flaw(&FLAWS[0]));
+fn repeating_a_property_search_finds_the_same_counterexample() {
+    let (one, other) = (search_for_flaw(&PLANTED_FLAWS[0]), search_for_flaw(&PLANTED_FLAWS[0]));
     assert_eq!((one.drawn, one.case.seed, one.case.toml()), (other.drawn, other.case.seed, other.case.toml()));
 }
 
@@ -136,7 +142,8 @@ fn a_property_that_holds_passes_all_its_cases() {
 
 #[test]
 fn shrinking_keeps_only_the_fault_that_breaks_quorum() {
-    let search = Search::new("under-faults").cases(CASES).folder(env!("CARGO_TARGET_TMPDIR")).fewest_keys();
+    let search =
+        Search::new("under-faults").cases(PROPERTY_TEST_CASE_COUNT).folder(env!("CARGO_TARGET_TMPDIR")).fewest_keys();
     // With three control-plane nodes, an etcd member that stops while another is being replaced breaks quorum.
     let breaks = |case: &Case| case.run().is_ok_and(|outcome| outcome.etcd.is_some_and(|etcd| etcd.quorum_breaks > 0));
     let found = search.find(&cases_with_faults(2), |case| {
@@ -149,5 +156,5 @@ fn shrinking_keeps_only_the_fault_that_breaks_quorum() {
     let found = found.expect_err("some fault does").found().expect("a case was drawn");
     let toml = found.case.toml();
     assert_eq!(found.case.scenario.faults.len(), 1, "{toml}");
-    assert!(toml.lines().count() <= LINES_MAX, "{toml}");
+    assert!(toml.lines().count() <= MAX_SHRUNK_SCENARIO_LINES, "{toml}");
 }

@@ -1,4 +1,4 @@
-//! What managed platforms do differently: zone rebalancing, version skew, invalid settings, the control plane.
+//! Tests managed Kubernetes platforms: zone rebalancing, version skew, invalid settings and the managed control plane.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use crate::common::{finished, run};
 use crate::end_state::{load, outcome, parse};
 
 /// Seven workers in three zones. A surge of seven puts two more nodes in the first zone than in the others.
-const UNEVEN_ZONES: [&str; 8] = [
+const UNEVEN_ZONE_OVERRIDES: [&str; 8] = [
     "cluster.control_plane.replicas=3",
     "node_pool.workers.count=7",
     "app.web.replicas=7",
@@ -32,7 +32,7 @@ fn rebalancing_durations(outcome: &Outcome) -> Vec<f64> {
 
 #[test]
 fn eks_drains_a_node_before_zone_rebalancing_removes_it() {
-    let scenario = load("eks-managed", &concat_overrides(&UNEVEN_ZONES, &["strategy.max_unavailable=7"]));
+    let scenario = load("eks-managed", &concat_overrides(&UNEVEN_ZONE_OVERRIDES, &["strategy.max_unavailable=7"]));
     for seed in 1..=3 {
         let outcome = run(&scenario, seed);
         assert_eq!(outcome.verdict, Verdict::Holds, "seed {seed}: {:?}", outcome.reasons);
@@ -44,7 +44,7 @@ fn eks_drains_a_node_before_zone_rebalancing_removes_it() {
 #[test]
 fn rebalancing_without_a_drain_is_named_as_the_cause_of_the_loss() {
     let more = ["strategy.max_unavailable=7", "node_pool.workers.group.rebalance_drain=0s"];
-    let outcome = finished(&load("eks-managed", &concat_overrides(&UNEVEN_ZONES, &more)), 1, true).outcome;
+    let outcome = finished(&load("eks-managed", &concat_overrides(&UNEVEN_ZONE_OVERRIDES, &more)), 1, true).outcome;
     assert_eq!((outcome.verdict, rebalancing_durations(&outcome)), (Verdict::Refuted, vec![0.0]));
     let root = outcome.reasons[0].cause.first().map_or("", String::as_str);
     assert!(root.contains("zone rebalancing"), "{:?}", outcome.reasons[0]);
@@ -53,7 +53,7 @@ fn rebalancing_without_a_drain_is_named_as_the_cause_of_the_loss() {
 #[test]
 fn rebalancing_waits_for_a_blocking_pdb_only_until_its_limit() {
     let more = ["strategy.max_unavailable=7", "app.web.pdb.max_unavailable=0", "strategy.eviction_limit=1h"];
-    let outcome = outcome("eks-managed", &concat_overrides(&UNEVEN_ZONES, &more));
+    let outcome = outcome("eks-managed", &concat_overrides(&UNEVEN_ZONE_OVERRIDES, &more));
     assert!(
         matches!(rebalancing_durations(&outcome)[..], [took] if (took - 900.0).abs() < 1e-6),
         "{:?}",
@@ -71,18 +71,20 @@ fn nodes_of_separate_groups_are_not_rebalanced_against_each_other() {
             ("blue-green-manual", "strategy.soak=5m"),
             ("karpenter-drift", "strategy.budget=100%"),
         ] {
-            let outcome = outcome(strategy, &[UNEVEN_ZONES[6], &count, setting]);
+            let outcome = outcome(strategy, &[UNEVEN_ZONE_OVERRIDES[6], &count, setting]);
             assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{strategy}, {count}");
             assert_eq!(rebalancing_durations(&outcome), [0.0; 0], "{strategy}, {count}");
         }
     }
 }
 
-/// The minor version of the workers after each step from 1.`from` to three minor versions later.
-fn worker_minor_versions(strategy: &str, from: u16, more: &[&str]) -> Vec<u16> {
-    let versions = format!("cluster.version={{ from = \"1.{from}.0\", to = \"1.{}.0\" }}", from + 3);
-    let scenario =
-        load(strategy, &concat_overrides(&[&versions, "strategy.hops=each-minor", "strategy.hop_nodes=jump"], more));
+/// Returns the workers' minor version after each step of an upgrade across three minor versions.
+fn worker_minor_versions(strategy: &str, start_minor: u16, extra_overrides: &[&str]) -> Vec<u16> {
+    let versions = format!("cluster.version={{ from = \"1.{start_minor}.0\", to = \"1.{}.0\" }}", start_minor + 3);
+    let scenario = load(
+        strategy,
+        &concat_overrides(&[&versions, "strategy.hops=each-minor", "strategy.hop_nodes=jump"], extra_overrides),
+    );
     scenario.strategy.goals.iter().map(|goal| goal.nodes.minor).collect()
 }
 
@@ -129,7 +131,7 @@ fn settings_that_the_real_tool_rejects_are_errors() {
 }
 
 #[test]
-fn settings_without_their_effect_are_warnings_and_no_default_has_one() {
+fn ineffective_settings_cause_warnings_and_defaults_do_not() {
     for (strategy, setting) in [
         ("cluster-api", "strategy.max_surge=0"),
         ("aks-rolling", "strategy.max_unavailable=2"),
@@ -197,7 +199,9 @@ fn a_custom_worker_plan_passes_on_a_managed_control_plane_across_versions() {
 fn the_eksctl_timeout_covers_the_whole_node_group() {
     let result = |timeout: &str| {
         let timeout = format!("strategy.drain_timeout={timeout}");
-        run(&load("eksctl", &concat_overrides(&UNEVEN_ZONES, &["app.web.spread=hosts", &timeout])), 1).upgrade.result
+        run(&load("eksctl", &concat_overrides(&UNEVEN_ZONE_OVERRIDES, &["app.web.spread=hosts", &timeout])), 1)
+            .upgrade
+            .result
     };
     // Each of the seven drains takes at least the 10 s of the preStop hook.
     assert_eq!([result("50s"), result("5m")], [UpgradeResult::Failed, UpgradeResult::Completed]);

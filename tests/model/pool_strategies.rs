@@ -1,4 +1,4 @@
-//! `[node_pool.strategy]`, the version skew check and `safe_to_evict`.
+//! Tests per-pool strategy settings (`[node_pool.strategy]`), the version skew check and `safe_to_evict`.
 
 use rollproof::scenario::{Refused, Scenario, parse, resolved};
 use rollproof::sim::outcome::UpgradeResult;

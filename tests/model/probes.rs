@@ -1,4 +1,4 @@
-//! Synthetic probes of the control plane see what the probes of a real cluster saw.
+//! Tests that simulated control-plane probes give the same results as probes of a real cluster.
 //!
 //! Measured on Kubernetes 1.20.2 with etcd 3.4.23 and three control-plane nodes: `scenarios/measured-cluster.toml`.
 
@@ -19,20 +19,20 @@ const FAULT_TIME_S: f64 = 20.0;
 /// The measuring script's sleep between two etcd puts, in seconds.
 const PUT_INTERVAL_S: f64 = 0.020;
 
-/// A control plane of `members` nodes whose etcd leader gets `signal`, with one put to each member every 20 ms. `api`
+/// A control plane of `members` nodes whose etcd leader gets `signal`, with one put to each member every 20 ms. `keep_api_servers`
 /// says whether the API servers, which watch etcd, keep running.
-fn leader_stop_scenario(members: u32, signal: &str, api: bool, etcd: &str) -> Scenario {
+fn leader_stop_scenario(members: u32, signal: &str, keep_api_servers: bool, etcd_toml: &str) -> Scenario {
     let stops = |master| {
         format!(
             "[[fault]]\nkind = \"api-server-crash\"\ntarget = \"master-{master}\"\nat = \"1s\"\nlasting = \"never\"\n"
         )
     };
-    let servers: String = (1..=members).filter(|_| !api).map(stops).collect();
+    let servers: String = (1..=members).filter(|_| !keep_api_servers).map(stops).collect();
     let text = format!(
         r#"
 schema = 1
 cluster.version = {{ from = "1.20.2", to = "1.20.15" }}
-cluster.etcd = {{ {etcd} }}
+cluster.etcd = {{ {etcd_toml} }}
 cluster.timings = {{ network = {{ uniform = ["20us", "100us"] }} }}
 cluster.control_plane = {{ replicas = {members}, load_balancer = "haproxy", machine = "in-place", controllers = {{ restart = "never" }} }}
 strategy = {{ name = "kops-1.15", start = "10h" }}
@@ -64,22 +64,22 @@ lasting = "never"
 }
 
 /// The etcd version of the measured cluster, which has no pre-vote.
-const WITHOUT_PRE_VOTE: &str = r#"version = { from = "3.4.23", to = "3.4.23" }"#;
+const ETCD_VERSION_WITHOUT_PRE_VOTE: &str = r#"version = { from = "3.4.23", to = "3.4.23" }"#;
 /// An etcd version with pre-vote, the default since 3.5.
-const WITH_PRE_VOTE: &str = r#"version = { from = "3.5.16", to = "3.5.16" }"#;
+const ETCD_VERSION_WITH_PRE_VOTE: &str = r#"version = { from = "3.5.16", to = "3.5.16" }"#;
 
 /// The probe results of the etcd members that were not stopped.
 fn surviving_member_probes(scenario: &Scenario, seed: u64) -> Vec<ProbeFigures> {
     let run = finished(scenario, seed, true);
     let trace = run.trace.expect("it was asked for");
-    let stopped = stopped_member(&trace);
+    let stopped = first_stopped_etcd_member(&trace);
     let puts = &run.outcome.probes["puts"];
     let survive = puts.iter().filter(|(label, _)| **label != format!("master-{}", stopped.0 + 1));
     survive.map(|(_, figures)| figures.clone()).collect()
 }
 
 /// The first etcd member that stopped.
-fn stopped_member(trace: &Trace) -> MasterId {
+fn first_stopped_etcd_member(trace: &Trace) -> MasterId {
     let stop = |fact: &Fact| match *fact {
         Fact::MemberStopped { member } => Some(member),
         _ => None,
@@ -94,7 +94,7 @@ fn median(mut values: Vec<f64>) -> f64 {
 
 #[test]
 fn etcd_puts_sent_during_an_election_fail_after_seven_seconds() {
-    let scenario = leader_stop_scenario(3, "kill", false, WITHOUT_PRE_VOTE);
+    let scenario = leader_stop_scenario(3, "kill", false, ETCD_VERSION_WITHOUT_PRE_VOTE);
     let mut all = Vec::new();
     for seed in 1..=40 {
         for figures in surviving_member_probes(&scenario, seed) {
@@ -114,7 +114,7 @@ fn etcd_puts_sent_during_an_election_fail_after_seven_seconds() {
 
 #[test]
 fn sigterm_of_the_etcd_leader_fails_at_most_two_puts_per_member() {
-    let scenario = leader_stop_scenario(3, "term", false, WITHOUT_PRE_VOTE);
+    let scenario = leader_stop_scenario(3, "term", false, ETCD_VERSION_WITHOUT_PRE_VOTE);
     for seed in 1..=40 {
         for figures in surviving_member_probes(&scenario, seed) {
             assert!(figures.failed <= 2, "seed {seed}: {}", figures.failed);
@@ -135,7 +135,7 @@ fn sigterm_of_the_etcd_leader_fails_at_most_two_puts_per_member() {
 #[test]
 fn api_server_watches_delay_etcd_leadership_transfer_by_seven_seconds() {
     let hands_over = |api| {
-        let run = finished(&leader_stop_scenario(3, "term", api, WITHOUT_PRE_VOTE), 3, true);
+        let run = finished(&leader_stop_scenario(3, "term", api, ETCD_VERSION_WITHOUT_PRE_VOTE), 3, true);
         let trace = run.trace.expect("it was asked for");
         let leads = |fact: &Fact| matches!(fact, Fact::MemberLeads { .. });
         let mut won = trace.records.iter().filter(|record| leads(&record.fact)).map(|record| record.at.secs_f64());
@@ -148,7 +148,7 @@ fn api_server_watches_delay_etcd_leadership_transfer_by_seven_seconds() {
 // Source: etcd raft.go, campaign: without pre-vote, a candidate raises its term even if its vote request is ignored
 // during the leader lease, and the other member must wait for its own timeout.
 #[test]
-fn pre_vote_shortens_the_longest_outages_after_a_kill_and_so_does_sigterm() {
+fn pre_vote_and_sigterm_each_shorten_the_longest_etcd_leader_outages() {
     let outages = |etcd: &str, signal: &str| -> Vec<f64> {
         let scenario = leader_stop_scenario(3, signal, false, etcd);
         let longest = |seed| {
@@ -159,9 +159,9 @@ fn pre_vote_shortens_the_longest_outages_after_a_kill_and_so_does_sigterm() {
         (1..=150).map(longest).collect()
     };
     let beyond = |gaps: &[f64]| gaps.iter().filter(|gap| **gap > 2.0).count();
-    let (off, on) = (outages(WITHOUT_PRE_VOTE, "kill"), outages(WITH_PRE_VOTE, "kill"));
+    let (off, on) = (outages(ETCD_VERSION_WITHOUT_PRE_VOTE, "kill"), outages(ETCD_VERSION_WITH_PRE_VOTE, "kill"));
     assert!(beyond(&off) >= 4 && beyond(&on) <= 2, "over 2 s: {} without, {} with", beyond(&off), beyond(&on));
-    let gentle = outages(WITH_PRE_VOTE, "term");
+    let gentle = outages(ETCD_VERSION_WITH_PRE_VOTE, "term");
     assert!(median(gentle) < 0.1 * median(on));
 }
 
@@ -218,12 +218,12 @@ fn election_time_quantiles_match_an_independent_raft_simulation() {
 }
 
 /// Runs the measured cluster with API writes through its load balancer, while one API server crashes permanently.
-fn run_api_server_crash(more: &[&str]) -> (Outcome, Trace) {
+fn run_api_server_crash(extra_overrides: &[&str]) -> (Outcome, Trace) {
     let text = format!(
         r#"
 schema = 1
 cluster.version = {{ from = "1.20.2", to = "1.20.15" }}
-cluster.etcd = {{ {WITHOUT_PRE_VOTE} }}
+cluster.etcd = {{ {ETCD_VERSION_WITHOUT_PRE_VOTE} }}
 cluster.timings = {{ network = {{ uniform = ["20us", "100us"] }} }}
 cluster.control_plane = {{ load_balancer = "haproxy", machine = "in-place", controllers = {{ restart = "never" }} }}
 strategy = {{ name = "kops-1.15", start = "10h" }}
@@ -246,7 +246,7 @@ at = "20s"
 lasting = "never"
 "#
     );
-    let overrides: Vec<String> = more.iter().map(|&text| text.to_owned()).collect();
+    let overrides: Vec<String> = extra_overrides.iter().map(|&text| text.to_owned()).collect();
     let scenario = match scenario::parse("server-stops", &text, &overrides, None) {
         Ok(scenario) => scenario,
         Err(refused) => panic!("{refused}"),

@@ -56,7 +56,7 @@ fn a_third_of_the_workers_hang_on_a_dead_api_server_for_15_minutes() {
 }
 
 #[test]
-fn cordons_of_all_ingress_nodes_end_service_up_to_1_18_and_do_nothing_from_1_19() {
+fn cordoning_all_ingress_nodes_causes_an_outage_only_up_to_1_18() {
     assert_matches_public_report("cordon-ingress", 3);
 }
 
@@ -85,7 +85,7 @@ fn partition_flaps_nodes_only_with_a_long_lease_and_a_short_grace_period() {
     assert_matches_public_report("client-cut", 4);
 }
 
-/// A known difference: kube-proxy updates faster in the model than in the source, for an unknown reason.
+/// Known difference from the public report: kube-proxy updates faster in the model, for an unknown reason.
 #[test]
 fn a_drain_without_a_hook_loses_requests_while_endpoints_propagate() {
     let judged = run_case("drain-no-prestop", 8);

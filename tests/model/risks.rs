@@ -18,23 +18,23 @@ fn fault_tolerant_scenario(strategy: &str, overrides: &[&str]) -> Scenario {
     scenario::parse("tolerant.toml", text, &overrides, Some(strategy)).unwrap_or_else(|refused| panic!("{refused}"))
 }
 
-fn with_work<T>(call: impl FnOnce(&mut Work<'_>) -> T) -> T {
+fn with_search_context<T>(call: impl FnOnce(&mut Work<'_>) -> T) -> T {
     let stop = AtomicBool::new(false);
     call(&mut Work { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal })
 }
 
-fn request_for_kind(kind: &str) -> Ask {
+fn proof_request_for_fault_kind(kind: &str) -> Ask {
     let kinds = ask::kinds(&[kind.to_owned()]).unwrap_or_else(|unknown| panic!("{unknown}"));
     Ask { kinds, bound: 0.2, statics: false, ..Ask::default() }
 }
 
 fn run_proof(plan: &Scenario, request: &Ask) -> Proof {
-    with_work(|work| prove(plan, request, work)).unwrap_or_else(|failed| panic!("{failed}"))
+    with_search_context(|work| prove(plan, request, work)).unwrap_or_else(|failed| panic!("{failed}"))
 }
 
 #[test]
 fn a_node_failure_during_a_leader_failover_is_a_residual_risk_unless_limits_are_strict() {
-    let (plan, ask) = (fault_tolerant_scenario("kubeadm", &[]), request_for_kind("node-power-off"));
+    let (plan, ask) = (fault_tolerant_scenario("kubeadm", &[]), proof_request_for_fault_kind("node-power-off"));
     let proof = run_proof(&plan, &ask);
     assert_eq!((proof.verdict, proof.risks.flaws.len()), (Verdict::Holds, 0), "{:#?}", proof.risks.flaws);
     assert_eq!(proof.levels[0].summary, "zero downtime without faults");
@@ -57,7 +57,7 @@ fn a_node_failure_during_a_leader_failover_is_a_residual_risk_unless_limits_are_
 fn one_pod_crash_refutes_two_replicas_and_a_third_is_the_tested_fix() {
     let proof = run_proof(
         &fault_tolerant_scenario("kubeadm", &["app.web.replicas=2", "app.web.pre_stop='5s'"]),
-        &request_for_kind("pod-crash"),
+        &proof_request_for_fault_kind("pod-crash"),
     );
     assert_eq!(
         proof.levels.iter().map(|level| level.verdict).collect::<Vec<_>>(),
@@ -73,10 +73,10 @@ fn one_pod_crash_refutes_two_replicas_and_a_third_is_the_tested_fix() {
 }
 
 #[test]
-fn drain_harm_is_never_a_residual_risk_even_after_a_control_plane_surge() {
+fn loss_caused_by_a_drain_is_never_a_residual_risk_even_after_a_control_plane_surge() {
     let proof = run_proof(
         &fault_tolerant_scenario("cluster-api", &["app.web.pre_stop='5s'"]),
-        &request_for_kind("controller-manager-crash"),
+        &proof_request_for_fault_kind("controller-manager-crash"),
     );
     let flaw = &proof.risks.flaws[0];
     assert_eq!((&*flaw.id, flaw.cause), ("time-at-risk/web/control-plane", Some("slow-endpoint-update")));
@@ -86,7 +86,7 @@ fn drain_harm_is_never_a_residual_risk_even_after_a_control_plane_surge() {
 fn an_api_outage_is_not_classified_as_a_residual_failover_risk() {
     let plan =
         fault_tolerant_scenario("kops", &["cluster.control_plane={replicas=1}", "objective.quorum_breaks='any'"]);
-    let proof = run_proof(&plan, &request_for_kind("memory-kill"));
+    let proof = run_proof(&plan, &proof_request_for_fault_kind("memory-kill"));
     assert!(proof.risks.flaws.iter().any(|flaw| flaw.id == "time-at-risk/web"), "{:#?}", proof.risks);
 }
 
@@ -100,9 +100,9 @@ fn pdb_violations_are_attributed_to_the_upgrade_only_not_to_faults() {
 
 #[test]
 fn estimated_chance_of_harm_agrees_with_random_runs_at_a_high_failure_rate() {
-    const RUNS: u64 = 600;
+    const RANDOM_RUN_COUNT: u64 = 600;
     let three = ["cluster.control_plane.replicas=3", "node_pool.workers.upgrade=false"];
-    let ask = Ask { bound: 0.005, ..request_for_kind("etcd-member-stop") };
+    let ask = Ask { bound: 0.005, ..proof_request_for_fault_kind("etcd-member-stop") };
     let mut risks = run_proof(&fault_tolerant_scenario("kops", &three), &ask).risks;
     risks.assume(FailureRate::MtbfS(2.0 * 3600.0));
     let [low, high] = risks.flaw_total.unwrap().chance_interval;
@@ -110,8 +110,8 @@ fn estimated_chance_of_harm_agrees_with_random_runs_at_a_high_failure_rate() {
         "kops",
         &[three[0], three[1], "fault=[{kind='etcd-member-stop',target='each',every='2h'}]"],
     );
-    let hits = (1..=RUNS).filter(|seed| run(&plain, *seed).etcd.unwrap().quorum_breaks > 0).count();
-    let observed = clopper_pearson(hits as u64, RUNS, 0.95);
+    let hits = (1..=RANDOM_RUN_COUNT).filter(|seed| run(&plain, *seed).etcd.unwrap().quorum_breaks > 0).count();
+    let observed = clopper_pearson(hits as u64, RANDOM_RUN_COUNT, 0.95);
     assert!(hits > 30 && high < 3.0 * low, "{hits} hits; {low} to {high}");
     assert!(low <= observed.high && observed.low <= high, "{observed:?}; {low} to {high}");
 }
@@ -122,16 +122,16 @@ fn advice_with_one_fault_adds_control_plane_nodes() {
     let plan = scenario::parse("three.toml", text, &[], None).unwrap();
     let mut question = Question::default();
     (question.seeds, question.faults) = (4, 1);
-    let advice = with_work(|work| advise(&plan, &question, work)).unwrap();
+    let advice = with_search_context(|work| advise(&plan, &question, work)).unwrap();
     let changes: Vec<_> = advice.changes.iter().map(|change| (&*change.path, &*change.value)).collect();
     assert_eq!((advice.verdict, changes), (Verdict::Holds, vec![("cluster.control_plane.replicas", "5")]));
 }
 
 #[test]
-fn kubelets_on_a_failed_api_server_are_a_flaw_of_the_load_balancer_and_not_of_the_replica_count() {
+fn kubelets_stuck_on_a_failed_api_server_are_blamed_on_the_load_balancer() {
     let sets = ["cluster.control_plane.load_balancer='elb-classic'", "cluster.version={from='1.34.3',to='1.35.1'}"];
     let plan = fault_tolerant_scenario("kubeadm", &sets);
-    let proof = run_proof(&plan, &Ask { bound: 0.01, ..request_for_kind("etcd-corrupt-data") });
+    let proof = run_proof(&plan, &Ask { bound: 0.01, ..proof_request_for_fault_kind("etcd-corrupt-data") });
     let flaw = &proof.risks.flaws[0];
     assert_eq!((&*flaw.id, flaw.cause), ("total-outage/web/control-plane", Some("stranded-kubelets")));
     let fix = flaw.fix.as_ref().unwrap();

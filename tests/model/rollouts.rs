@@ -39,7 +39,7 @@ tail = \"10s\"
     }
 }
 
-const WEB: &str = "\
+const WEB_DEPLOYMENT_TOML: &str = "\
 [app.web]
 replicas = 4
 readiness = { period = \"2s\" }
@@ -50,13 +50,13 @@ on_sigterm = \"drain\"
 from = \"pool:clients\"
 rps = 20
 ";
-const DB: &str = "\
+const DB_STATEFUL_SET_TOML: &str = "\
 [app.db]
 kind = \"StatefulSet\"
 replicas = 3
 readiness = { period = \"2s\" }
 ";
-const AGENT: &str = "\
+const AGENT_DAEMON_SET_TOML: &str = "\
 [app.agent]
 kind = \"DaemonSet\"
 readiness = { period = \"2s\" }
@@ -96,7 +96,8 @@ fn min_ready_pods(finished: &Finished, app: &str) -> u64 {
 /// including terminating ones, so no pod serves in between.
 #[test]
 fn recreate_strategy_creates_new_pods_only_after_all_old_ones_are_gone() {
-    let scenario = scenario_with_apps(WEB, &["app.web.restart_at=\"1m\"", "app.web.rollout.type=\"Recreate\""]);
+    let scenario =
+        scenario_with_apps(WEB_DEPLOYMENT_TOML, &["app.web.restart_at=\"1m\"", "app.web.rollout.type=\"Recreate\""]);
     let finished = finished(&scenario, 1, true);
     let story = pod_events(&finished, "web");
     let (gone, created) = (event_times(&story, "gone"), event_times(&story, "created"));
@@ -110,7 +111,7 @@ fn recreate_strategy_creates_new_pods_only_after_all_old_ones_are_gone() {
 /// Source: kubernetes `rolling.go`. No request is lost if the preStop hook outlasts endpoint propagation.
 #[test]
 fn a_rolling_update_with_a_prestop_hook_loses_no_requests() {
-    let scenario = scenario_with_apps(WEB, &["app.web.restart_at=\"1m\""]);
+    let scenario = scenario_with_apps(WEB_DEPLOYMENT_TOML, &["app.web.restart_at=\"1m\""]);
     let outcome = run(&scenario, 1);
     assert_eq!((outcome.verdict, outcome.requests.lost), (Verdict::Holds, 0), "{:?}", outcome.reasons);
     assert!(outcome.pods.min_ready["web"] >= 3, "maxUnavailable 25% of 4 is 1");
@@ -123,7 +124,7 @@ fn never_ready_version_stalls_a_deployment_within_max_unavailable() {
     for (replicas, least) in [(4_u64, 3), (3, 3), (10, 8)] {
         let replicas_override = format!("app.web.replicas={replicas}");
         let bad = [replicas_override.as_str(), "app.web.restart_at=\"1m\"", "app.web.rollout.image=\"never-ready\""];
-        let finished = finished(&scenario_with_apps(WEB, &bad), 1, true);
+        let finished = finished(&scenario_with_apps(WEB_DEPLOYMENT_TOML, &bad), 1, true);
         assert_eq!(min_ready_pods(&finished, "web"), least, "{replicas} replicas");
         assert_eq!(finished.outcome.requests.lost, 0, "the old pods serve on");
         let laws: Vec<&str> = finished.outcome.reasons.iter().map(|reason| reason.law.as_str()).collect();
@@ -136,8 +137,10 @@ fn never_ready_version_stalls_a_deployment_within_max_unavailable() {
 /// Source: kubernetes `progress.go`: a complete rollout has no deadline.
 #[test]
 fn completed_rollout_does_not_exceed_its_progress_deadline() {
-    let scenario =
-        scenario_with_apps(WEB, &["app.web.restart_at=\"1m\"", "app.web.rollout.progress_deadline=\"120s\""]);
+    let scenario = scenario_with_apps(
+        WEB_DEPLOYMENT_TOML,
+        &["app.web.restart_at=\"1m\"", "app.web.rollout.progress_deadline=\"120s\""],
+    );
     assert_eq!(run(&scenario, 1).verdict, Verdict::Holds);
 }
 
@@ -145,7 +148,7 @@ fn completed_rollout_does_not_exceed_its_progress_deadline() {
 /// it are healthy.
 #[test]
 fn stateful_set_updates_one_pod_at_a_time_from_the_highest_ordinal() {
-    let finished = finished(&scenario_with_apps(DB, &["app.db.restart_at=\"1m\""]), 1, true);
+    let finished = finished(&scenario_with_apps(DB_STATEFUL_SET_TOML, &["app.db.restart_at=\"1m\""]), 1, true);
     let story = pod_events(&finished, "db");
     assert_eq!(pod_names(&story, "deleting"), ["db-2", "db-1", "db-0"]);
     assert_eq!(pod_names(&story, "ready"), ["db-2", "db-1", "db-0"]);
@@ -158,8 +161,11 @@ fn stateful_set_updates_one_pod_at_a_time_from_the_highest_ordinal() {
 /// Source: kubernetes `stateful_set_control.go`: ordinals below the partition keep their template.
 #[test]
 fn stateful_set_partition_keeps_lower_ordinals_unchanged() {
-    let finished =
-        finished(&scenario_with_apps(DB, &["app.db.restart_at=\"1m\"", "app.db.rollout.partition=2"]), 1, true);
+    let finished = finished(
+        &scenario_with_apps(DB_STATEFUL_SET_TOML, &["app.db.restart_at=\"1m\"", "app.db.rollout.partition=2"]),
+        1,
+        true,
+    );
     assert_eq!(pod_names(&pod_events(&finished, "db"), "deleting"), ["db-2"]);
 }
 
@@ -167,7 +173,7 @@ fn stateful_set_partition_keeps_lower_ordinals_unchanged() {
 #[test]
 fn a_stateful_set_whose_new_pod_never_gets_ready_stops_at_that_one() {
     let bad = ["app.db.restart_at=\"1m\"", "app.db.rollout.image=\"never-ready\""];
-    let finished = finished(&scenario_with_apps(DB, &bad), 1, true);
+    let finished = finished(&scenario_with_apps(DB_STATEFUL_SET_TOML, &bad), 1, true);
     assert_eq!(pod_names(&pod_events(&finished, "db"), "deleting"), ["db-2"]);
     assert_eq!(min_ready_pods(&finished, "db"), 2);
 }
@@ -175,8 +181,8 @@ fn a_stateful_set_whose_new_pod_never_gets_ready_stops_at_that_one() {
 /// Source: kubernetes `update.go` of the DaemonSet controller: with OnDelete, the controller deletes no pods.
 #[test]
 fn on_delete_update_strategy_replaces_no_pods() {
-    for apps in [DB, AGENT] {
-        let name = if apps == DB { "db" } else { "agent" };
+    for apps in [DB_STATEFUL_SET_TOML, AGENT_DAEMON_SET_TOML] {
+        let name = if apps == DB_STATEFUL_SET_TOML { "db" } else { "agent" };
         let (restart, kind) =
             (format!("app.{name}.restart_at=\"1m\""), format!("app.{name}.rollout.type=\"OnDelete\""));
         let finished = finished(&scenario_with_apps(apps, &[&restart, &kind]), 1, true);
@@ -189,7 +195,8 @@ fn on_delete_update_strategy_replaces_no_pods() {
 #[test]
 fn stateful_set_pod_on_a_lost_node_is_not_replaced_while_terminating() {
     let fault = "[[fault]]\nkind = \"node-power-off\"\ntarget = \"workers-1\"\nat = \"1m\"\nlasting = \"never\"\n";
-    let finished = finished(&scenario_with_apps(&format!("{DB}{fault}{WEB}"), &[]), 1, true);
+    let finished =
+        finished(&scenario_with_apps(&format!("{DB_STATEFUL_SET_TOML}{fault}{WEB_DEPLOYMENT_TOML}"), &[]), 1, true);
     let db = pod_events(&finished, "db");
     let lost = pod_names(&db, "deleting");
     assert_eq!(lost.len(), 1, "after the toleration: {db:?}");
@@ -203,7 +210,7 @@ fn stateful_set_pod_on_a_lost_node_is_not_replaced_while_terminating() {
 fn a_daemon_sets_pod_stays_through_a_drain_of_its_node() {
     let drain =
         "strategy={ name = \"kubectl-drain\", nodes = \"workers-1\", ignore_daemonsets = true, start = \"1m\" }";
-    let apps = format!("{AGENT}{WEB}");
+    let apps = format!("{AGENT_DAEMON_SET_TOML}{WEB_DEPLOYMENT_TOML}");
     let finished = finished(&scenario_with_apps(&apps, &[drain]), 1, true);
     assert_eq!(finished.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", finished.outcome.upgrade.blocker);
     assert!(pod_events(&finished, "agent").is_empty());
@@ -214,7 +221,7 @@ fn a_daemon_sets_pod_stays_through_a_drain_of_its_node() {
 #[test]
 fn kubectl_refuses_a_node_with_a_daemon_sets_pod_unless_told_to_ignore_it() {
     let drain = "strategy={ name = \"kubectl-drain\", nodes = \"workers-1\", start = \"1m\" }";
-    let outcome = run(&scenario_with_apps(&format!("{AGENT}{WEB}"), &[drain]), 1);
+    let outcome = run(&scenario_with_apps(&format!("{AGENT_DAEMON_SET_TOML}{WEB_DEPLOYMENT_TOML}"), &[drain]), 1);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Failed);
     let why = outcome.upgrade.blocker.unwrap_or_default();
     assert!(why.contains("--ignore-daemonsets"), "{why}");
@@ -229,7 +236,8 @@ fn a_daemon_sets_pods_die_with_their_nodes_and_new_nodes_get_their_own() {
         "strategy={ name = \"kops\", instance_groups = \"workers\" }",
         "limits.horizon=\"2h\"",
     ];
-    let finished = finished(&scenario_with_apps(&format!("{AGENT}{WEB}"), &roll), 1, true);
+    let finished =
+        finished(&scenario_with_apps(&format!("{AGENT_DAEMON_SET_TOML}{WEB_DEPLOYMENT_TOML}"), &roll), 1, true);
     assert_eq!(finished.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", finished.outcome.upgrade.blocker);
     assert_eq!(pod_names(&pod_events(&finished, "agent"), "created").len(), 3);
     let trace = finished.trace.as_ref().expect("asked for");
@@ -249,11 +257,11 @@ fn a_daemon_sets_pods_die_with_their_nodes_and_new_nodes_get_their_own() {
 #[test]
 fn a_daemon_set_rolls_node_by_node_or_with_a_surge_without_a_gap() {
     let restart = "app.agent.restart_at=\"1m\"";
-    let one = finished(&scenario_with_apps(AGENT, &[restart]), 1, true);
+    let one = finished(&scenario_with_apps(AGENT_DAEMON_SET_TOML, &[restart]), 1, true);
     assert_eq!(min_ready_pods(&one, "agent"), 2);
     assert_eq!(pod_names(&pod_events(&one, "agent"), "gone").len(), 3);
     let surge = "app.agent.rollout={ max_surge = 1, max_unavailable = 0 }";
-    let beside = finished(&scenario_with_apps(AGENT, &[restart, surge]), 1, true);
+    let beside = finished(&scenario_with_apps(AGENT_DAEMON_SET_TOML, &[restart, surge]), 1, true);
     assert_eq!(min_ready_pods(&beside, "agent"), 3);
     assert_eq!(pod_names(&pod_events(&beside, "agent"), "gone").len(), 3);
 }
@@ -263,7 +271,11 @@ fn a_daemon_set_rolls_node_by_node_or_with_a_surge_without_a_gap() {
 #[test]
 fn one_dead_node_halts_a_daemon_sets_rollout() {
     let fault = "[[fault]]\nkind = \"node-power-off\"\ntarget = \"workers-1\"\nat = \"30s\"\nlasting = \"never\"\n";
-    let finished = finished(&scenario_with_apps(&format!("{AGENT}{fault}"), &["app.agent.restart_at=\"4m\""]), 1, true);
+    let finished = finished(
+        &scenario_with_apps(&format!("{AGENT_DAEMON_SET_TOML}{fault}"), &["app.agent.restart_at=\"4m\""]),
+        1,
+        true,
+    );
     let story = pod_events(&finished, "agent");
     assert_eq!(pod_names(&story, "deleting").len(), 1, "only the dead node's own: {story:?}");
     assert_eq!(pod_names(&story, "created").len(), 0);
@@ -435,7 +447,7 @@ fn volume_of_a_lost_node_is_force_detached_after_six_minutes() {
 /// Source: Kubernetes documentation, "Multi-Attach error": a surge pod on another node waits for the volume that the
 /// old pod holds.
 #[test]
-fn a_deployment_with_one_disk_deadlocks_when_it_surges_onto_another_node_and_recreate_does_not() {
+fn single_volume_deployment_deadlocks_with_a_surge_but_not_with_recreate() {
     let apps = "\
 [app.jenkins]
 replicas = 1
@@ -463,7 +475,7 @@ tolerate_all = true
 host_network = true
 restart_at = \"1m\"
 ";
-    let finished = finished(&scenario_with_apps(&format!("{proxy}{WEB}"), &[]), 1, true);
+    let finished = finished(&scenario_with_apps(&format!("{proxy}{WEB_DEPLOYMENT_TOML}"), &[]), 1, true);
     assert_eq!(pod_names(&pod_events(&finished, "kube-proxy"), "gone").len(), 7);
     assert_eq!(finished.outcome.verdict, Verdict::Holds, "{:?}", finished.outcome.reasons);
 }

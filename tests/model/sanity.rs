@@ -15,9 +15,9 @@ use crate::common::{assert_conserved, finished};
 /// When the first fault of these scenarios is injected, in seconds.
 const FAULT_TIME_S: f64 = 60.0;
 /// The request rate of the workload's clients, per second.
-const RPS: f64 = 100.0;
+const REQUESTS_PER_SEC: f64 = 100.0;
 /// The workload's pod count: one on each worker.
-const PODS: f64 = 4.0;
+const WEB_POD_COUNT: f64 = 4.0;
 
 /// The TOML of a cluster on Kubernetes 1.`minor` with four workers, one pod on each, and two client nodes. The run ends
 /// before the upgrade starts.
@@ -73,7 +73,6 @@ fn parse_scenario(text: &str, overrides: &[&str], strategy: Option<&str>) -> Sce
     }
 }
 
-/// A run's outcome and trace.
 struct TracedRun {
     outcome: Outcome,
     trace: Trace,
@@ -93,7 +92,7 @@ impl TracedRun {
     }
 
     /// The time of the first matching trace event at or after the first fault, relative to that fault.
-    fn first_time(&self, wanted: impl Fn(&Fact) -> bool) -> Option<f64> {
+    fn first_event_secs_after_fault(&self, wanted: impl Fn(&Fact) -> bool) -> Option<f64> {
         self.event_times(wanted).find(|at| *at >= 0.0)
     }
 
@@ -110,7 +109,7 @@ impl TracedRun {
     /// after the first fault.
     fn proxy_rules_updated_at(&self, pod: rollproof::world::ids::PodId) -> f64 {
         let left = |fact: &Fact| matches!(fact, Fact::EndpointSet { pod: of, endpoint } if *of == pod && *endpoint != Endpoint::Ready);
-        let left = self.first_time(left).expect("it left the slices");
+        let left = self.first_event_secs_after_fault(left).expect("it left the slices");
         let nodes = self.trace.names.nodes.iter().enumerate().filter(|(_, name)| name.starts_with("clients-"));
         let follows = |index: usize| {
             let programmed =
@@ -171,7 +170,8 @@ fn a_killed_etcd_leader_blocks_writes_for_an_election() {
     for seed in 1..=60 {
         let story = TracedRun::simulate(&scenario, seed);
         let again = |fact: &Fact| matches!(fact, Fact::ApiServes { answering: 1.., .. });
-        let led = story.first_time(|fact| matches!(fact, Fact::MemberLeads { .. })).expect("another leads");
+        let led =
+            story.first_event_secs_after_fault(|fact| matches!(fact, Fact::MemberLeads { .. })).expect("another leads");
         let gap = story.event_times(again).find(|at| *at >= led).expect("the API answers again");
         let etcd = story.outcome.etcd.expect("etcd is observable");
         assert_eq!((etcd.quorum_breaks, etcd.min_members), (0, 2), "no majority is lost with one of three");
@@ -210,9 +210,12 @@ fn etcd_leader_stops_serving_on_sigterm_and_then_transfers_leadership() {
         let story = TracedRun::simulate(&scenario, seed);
         let etcd = story.outcome.etcd.as_ref().expect("etcd is observable");
         assert!(etcd.no_leader_s < 0.1 && story.outcome.api.longest_gap_s < 0.1, "seed {seed}: {etcd:?}");
-        let led = story.first_time(|fact| matches!(fact, Fact::MemberLeads { .. })).expect("another leads");
-        let two = story.first_time(|fact| matches!(fact, Fact::ApiServes { answering: 2, in_rotation: 3 }));
-        let stopped = story.first_time(|fact| matches!(fact, Fact::MemberStopped { .. })).expect("it stops");
+        let led =
+            story.first_event_secs_after_fault(|fact| matches!(fact, Fact::MemberLeads { .. })).expect("another leads");
+        let two =
+            story.first_event_secs_after_fault(|fact| matches!(fact, Fact::ApiServes { answering: 2, in_rotation: 3 }));
+        let stopped =
+            story.first_event_secs_after_fault(|fact| matches!(fact, Fact::MemberStopped { .. })).expect("it stops");
         assert_eq!(two, Some(0.0), "its own API server is without etcd at once, seed {seed}");
         assert_within(&[led, stopped], 7.0, 8.2);
         let three = story.event_times(|fact| matches!(fact, Fact::ApiServes { answering: 3, .. })).find(|at| *at > 0.0);
@@ -234,10 +237,11 @@ fn a_killed_controller_manager_freezes_endpoints_and_replacements_until_another_
         let story = TracedRun::simulate(&scenario, seed);
         let pod = story.first_deleted_pod();
         let manager = |fact: &Fact| matches!(fact, Fact::LeaseTaken { component: Component::ControllerManager, .. });
-        let leads = story.first_time(manager).expect("another leads");
+        let leads = story.first_event_secs_after_fault(manager).expect("another leads");
         let left = |fact: &Fact| matches!(fact, Fact::EndpointSet { pod: of, endpoint } if *of == pod && *endpoint != Endpoint::Ready);
-        let left = story.first_time(left).expect("it leaves the endpoints");
-        let created = story.first_time(|fact| matches!(fact, Fact::PodCreated { .. })).expect("it is replaced");
+        let left = story.first_event_secs_after_fault(left).expect("it leaves the endpoints");
+        let created =
+            story.first_event_secs_after_fault(|fact| matches!(fact, Fact::PodCreated { .. })).expect("it is replaced");
         assert!(left > leads && created > leads, "seed {seed}: caches are filled first");
         assert_within(&[left - leads, created - leads], 0.0, 10.0);
         frozen.push(leads);
@@ -247,7 +251,7 @@ fn a_killed_controller_manager_freezes_endpoints_and_replacements_until_another_
         refusals += story.requests_lost_until(left, refused);
         let lost =
             (story.requests_lost_until(left + 0.5, refused) + story.requests_lost_until(left + 0.5, silent)) as f64;
-        let share = lost / (left * RPS / PODS);
+        let share = lost / (left * REQUESTS_PER_SEC / WEB_POD_COUNT);
         assert!((0.7..1.4).contains(&share), "seed {seed}: {lost} lost in {left} s");
     }
     assert!(refusals > 0);
@@ -271,8 +275,9 @@ fn stale_routing_secs_per_seed(minor_version: u32, with_pod_churn: bool) -> Vec<
         );
         let story = TracedRun::simulate(&scenario, seed);
         let pod = story.first_deleted_pod();
-        let exits =
-            story.first_time(|fact| matches!(fact, Fact::PodExited { pod: of } if *of == pod)).expect("it exits");
+        let exits = story
+            .first_event_secs_after_fault(|fact| matches!(fact, Fact::PodExited { pod: of } if *of == pod))
+            .expect("it exits");
         story.proxy_rules_updated_at(pod) - exits
     };
     (1..=30).map(window).collect()
@@ -309,8 +314,8 @@ fn powered_off_node_black_holes_its_share_until_it_is_marked_unknown() {
             };
             let pod = story.trace.records.iter().find_map(silent).expect("its pod falls silent");
             let window = story.proxy_rules_updated_at(pod);
-            let share = story.requests_lost_until(window + 0.01, Loss::BlackHole) as f64 / (window * RPS);
-            assert!((0.9..1.3).contains(&(share * PODS)), "1.{minor}, seed {seed}: a share of {share}");
+            let share = story.requests_lost_until(window + 0.01, Loss::BlackHole) as f64 / (window * REQUESTS_PER_SEC);
+            assert!((0.9..1.3).contains(&(share * WEB_POD_COUNT)), "1.{minor}, seed {seed}: a share of {share}");
             assert_eq!(story.outcome.requests.by_cause.len(), 1, "all of them time out");
             // For two more minutes, reused source ports hit the conntrack entries of unanswered SYNs
             // (nf_conntrack_tcp_timeout_syn_sent).
@@ -361,13 +366,17 @@ fn pdb_that_requires_the_only_replica_blocks_the_drain() {
 }
 
 /// Overrides for enough client nodes that some kube-proxy is connected to the failing control-plane node.
-const MANY_CLIENT_NODES: [&str; 2] = ["node_pool.clients.count=9", "limits.horizon=\"30m\""];
+const MANY_CLIENT_NODES_OVERRIDES: [&str; 2] = ["node_pool.clients.count=9", "limits.horizon=\"30m\""];
 
-/// For each seed, when the last kube-proxy removed a pod that was deleted one minute after the control-plane fault
-/// `master`.
-fn last_proxy_update_times(minor: u32, master: &str) -> Vec<f64> {
+/// For each seed, when the last kube-proxy removed a pod that was deleted one minute after the given control-plane
+/// fault.
+fn last_proxy_update_times(minor: u32, control_plane_fault: &str) -> Vec<f64> {
     let delete = fault_table("pod-delete", "web-0", "2m", "");
-    let scenario = parse_scenario(&cluster_toml(minor, &(master.to_owned() + &delete)), &MANY_CLIENT_NODES, None);
+    let scenario = parse_scenario(
+        &cluster_toml(minor, &(control_plane_fault.to_owned() + &delete)),
+        &MANY_CLIENT_NODES_OVERRIDES,
+        None,
+    );
     (1..=10)
         .map(|seed| {
             let story = TracedRun::simulate(&scenario, seed);
@@ -398,7 +407,8 @@ fn clients_of_a_crashed_api_server_reconnect_within_seconds() {
     let crash = fault_table("api-server-crash", "master-1", "60s", "lasting = \"never\"");
     let delete = fault_table("pod-delete", "web-0", "75s", "");
     for minor in [14, 20, 25] {
-        let scenario = parse_scenario(&cluster_toml(minor, &(crash.clone() + &delete)), &MANY_CLIENT_NODES, None);
+        let scenario =
+            parse_scenario(&cluster_toml(minor, &(crash.clone() + &delete)), &MANY_CLIENT_NODES_OVERRIDES, None);
         for seed in 1..=10 {
             let story = TracedRun::simulate(&scenario, seed);
             let follow = story.proxy_rules_updated_at(story.first_deleted_pod());

@@ -1,4 +1,4 @@
-//! Scheduling constraints and the initial state, as a scenario states them.
+//! Tests the scheduling constraints and initial pod placement that a scenario file specifies.
 
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::Outcome;
@@ -7,7 +7,7 @@ use rollproof::sim::outcome::UpgradeResult;
 use crate::common::run;
 
 /// Three workers that are drained in place. `b` and `c` share a zone and a rack.
-const CLUSTER: &str = r#"
+const BASE_SCENARIO_TOML: &str = r#"
 schema = 1
 strategy.name = "kubeadm"
 [cluster]
@@ -29,7 +29,7 @@ fn parse_scenario(text: &str) -> Scenario {
 }
 
 fn upgrade_outcome(apps_toml: &str) -> Outcome {
-    run(&parse_scenario(&format!("{CLUSTER}{apps_toml}")), 1)
+    run(&parse_scenario(&format!("{BASE_SCENARIO_TOML}{apps_toml}")), 1)
 }
 
 /// Runs an upgrade that must not complete with these workloads, and returns the message that says what blocked it.
@@ -56,7 +56,7 @@ fn a_node_selector_confines_replacements_to_matching_nodes() {
 
 #[test]
 fn a_taint_excludes_pods_that_do_not_tolerate_it() {
-    let tainted = CLUSTER.replace("rack = \"2\" }", "rack = \"2\" }, taints = 'db=yes:NoSchedule'");
+    let tainted = BASE_SCENARIO_TOML.replace("rack = \"2\" }", "rack = \"2\" }, taints = 'db=yes:NoSchedule'");
     let result = |more: &str| run(&parse_scenario(&format!("{tainted}{}", web_toml(2, more))), 1).upgrade;
     assert!(result("").blocker.is_some_and(|why| why.contains("2 with an untolerated taint")));
     assert_eq!(result("tolerations = 'db'").result, UpgradeResult::Completed);
@@ -109,7 +109,7 @@ fn unmet_min_domains_limits_each_domain_to_max_skew() {
 fn only_a_visible_control_plane_is_a_topology_domain() {
     let apps = web_toml(4, "spread = 'hosts'");
     assert!(upgrade_outcome(&apps).existing_problems.is_empty());
-    let visible = parse_scenario(&format!("{}{apps}", CLUSTER.replace("hidden = true", "hidden = false")));
+    let visible = parse_scenario(&format!("{}{apps}", BASE_SCENARIO_TOML.replace("hidden = true", "hidden = false")));
     assert_eq!(run(&visible, 1).existing_problems, ["1 of 4 pods of workload web is Pending"]);
 }
 
@@ -154,7 +154,7 @@ fn a_quota_blocks_a_drain_only_if_it_rejects_the_replacement() {
 
 #[test]
 fn a_cordoned_node_is_reported_and_takes_only_pods_that_tolerate_the_cordon() {
-    let cordoned = CLUSTER.replace("name = \"a\",", "name = \"a\", cordoned = true,");
+    let cordoned = BASE_SCENARIO_TOML.replace("name = \"a\",", "name = \"a\", cordoned = true,");
     let problems = |more: &str| {
         run(&parse_scenario(&format!("{cordoned}[app.web]\nnode_selector = 'disk=ssd'\n{more}")), 1).existing_problems
     };
@@ -164,7 +164,7 @@ fn a_cordoned_node_is_reported_and_takes_only_pods_that_tolerate_the_cordon() {
 
 #[test]
 fn a_replacement_node_stays_in_the_zone_of_its_pool() {
-    let one_zone = CLUSTER.replace("east", "west").replace("kubeadm", "gke-surge");
+    let one_zone = BASE_SCENARIO_TOML.replace("east", "west").replace("kubeadm", "gke-surge");
     let other_pool = "[[node_pool]]\nname = 'other'\ncount = 1\nnodes = [{ name = 'd', zone = 'east' }]\n";
     let apps = web_toml(2, "node_selector = 'topology.kubernetes.io/zone=west'");
     let outcome = run(&parse_scenario(&format!("{one_zone}{other_pool}{apps}")), 1);
@@ -189,7 +189,7 @@ fn the_resolved_scenario_keeps_nodes_pods_and_constraints() {
     let rules = "pods = ['a', { state = 'unready' }]\ntolerations = '*'\nnode_selector = 'rack'\n\
                  topology_spread = [{ apps = ['web'], topology = 'rack' }]\n\
                  [[resource_quota]]\nname = 'pods'\nhard = 2\nper_pod.web = 1";
-    let given = parse_scenario(&format!("{CLUSTER}{}", web_toml(2, rules)));
+    let given = parse_scenario(&format!("{BASE_SCENARIO_TOML}{}", web_toml(2, rules)));
     assert_eq!(run(&parse_scenario(scenario::resolved(&given)), 1).digest, run(&given, 1).digest);
 }
 
@@ -197,7 +197,7 @@ fn the_resolved_scenario_keeps_nodes_pods_and_constraints() {
 fn wrong_names_and_syntax_are_all_reported() {
     let wrong = "pods = ['z']\ntolerations = 'db:Never'\nnode_selector = 'a b'\n\
                  pod_affinity = [{ apps = ['wep'], topology = 'rack' }]";
-    let refused = scenario::parse("test.toml", &format!("{CLUSTER}{}", web_toml(1, wrong)), &[], None);
+    let refused = scenario::parse("test.toml", &format!("{BASE_SCENARIO_TOML}{}", web_toml(1, wrong)), &[], None);
     let text = refused.expect_err("four mistakes").to_string();
     for part in ["unknown node `z`", "`Never` is not a taint effect", "`a b`", "did you mean `web`?"] {
         assert!(text.contains(part), "{part}: {text}");

@@ -24,8 +24,8 @@ fn scenario_with_120_services(pre_stop: &str) -> Scenario {
     scenario::parse("services.toml", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"))
 }
 
-/// A queued Service is written with its latest state when a worker takes it. Queueing the writes themselves would take
-/// a second round.
+/// The EndpointSlice controller queues Services, not writes, and writes a Service's latest state when it is dequeued.
+/// One pass over the queue therefore covers all changes.
 #[test]
 fn prestop_must_outlast_one_round_of_endpoint_updates_but_not_two() {
     for seed in 1..=2 {

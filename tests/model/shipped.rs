@@ -8,7 +8,7 @@ use rollproof::sim::outcome::{UpgradeResult, Verdict};
 use crate::common::{assert_conserved, load, path, run};
 
 /// Seeds that each scenario runs with.
-const SEEDS: std::ops::RangeInclusive<u64> = 1..=10;
+const SEED_RANGE: std::ops::RangeInclusive<u64> = 1..=10;
 
 /// Runs a shipped scenario with overrides on all seeds, and checks the request accounting of each run.
 fn run_shipped_on_all_seeds(name: &str, overrides: &[&str]) -> Vec<Outcome> {
@@ -18,7 +18,7 @@ fn run_shipped_on_all_seeds(name: &str, overrides: &[&str]) -> Vec<Outcome> {
         assert_conserved(&outcome);
         outcome
     };
-    SEEDS.map(outcome).collect()
+    SEED_RANGE.map(outcome).collect()
 }
 
 /// The invariants that a run violated.
@@ -115,7 +115,7 @@ fn reference_upgrade_loses_no_requests_and_keeps_two_etcd_members() {
 
 /// A Classic ELB retries on another instance, so only the requests in flight through a terminated node are lost.
 #[test]
-fn clients_behind_a_classic_elb_lose_next_to_nothing() {
+fn clients_behind_a_classic_elb_lose_almost_no_requests() {
     let found = run_shipped_on_all_seeds("book-ch18-external", &[]);
     assert_completed(&found);
     for outcome in &found {
@@ -329,7 +329,7 @@ fn canary_analysis_limits_the_errors_of_a_bad_version() {
 
 /// GKE waits for its surge node, and EKS fails with NodeCreationFailure. The scenario file cites the sources.
 #[test]
-fn a_surge_without_quota_waits_or_fails_by_tool_and_drains_nothing() {
+fn surge_without_quota_stalls_gke_fails_eks_and_drains_no_node() {
     for (strategy, ended) in [("gke-surge", UpgradeResult::Stalled), ("eks-managed", UpgradeResult::Failed)] {
         let name = format!("strategy.name=\"{strategy}\"");
         for outcome in run_shipped_on_all_seeds("quota-surge", &[&name]) {

@@ -4,7 +4,7 @@ use crate::common::{assert_conserved, load, run};
 use rollproof::sim::outcome::Verdict;
 
 /// Each scenario, and whether it must hold on every seed. No run of any of them may fail the simulator's self-checks.
-const SCENARIOS: &[(&str, bool)] = &[
+const SCENARIOS_WITH_MUST_HOLD_FLAG: &[(&str, bool)] = &[
     ("book-ch18", true),
     ("five-masters", true),
     ("fault-tolerant", true),
@@ -21,7 +21,7 @@ const SCENARIOS: &[(&str, bool)] = &[
 #[ignore = "takes minutes: .ci/soak sweeps"]
 fn no_seed_fails_a_self_check_or_refutes_a_safe_scenario() {
     let seeds: u64 = std::env::var("SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(1_000);
-    for (name, holds) in SCENARIOS {
+    for (name, holds) in SCENARIOS_WITH_MUST_HOLD_FLAG {
         let scenario = load(name, &[]);
         for seed in 1..=seeds {
             // `run` panics if a self-check fails.

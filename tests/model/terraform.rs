@@ -1,12 +1,12 @@
-//! The import of `terraform show -json`.
+//! Tests importing the output of `terraform show -json`.
 
 use rollproof::import::{Files, Options, import};
 use rollproof::scenario;
 use serde_json::{Value, json};
 
-const SECRET: &str = "hunter2-secret";
+const SENSITIVE_TEST_VALUE: &str = "hunter2-secret";
 
-fn resource(address: &str, values: Value) -> Value {
+fn terraform_resource_json(address: &str, values: Value) -> Value {
     let kind = address.rsplit('.').nth(1).expect("the address has a type");
     let mode = if address.starts_with("data.") { "data" } else { "managed" };
     json!({ "address": address, "mode": mode, "type": kind, "values": values })
@@ -58,7 +58,10 @@ fn eks_resources(version: &str) -> [Value; 2] {
         "taint": [{ "key": "gpu", "value": "yes", "effect": "NO_EXECUTE" }], "labels": { "team": "web" },
     });
     let cluster = json!({ "name": "shop", "version": version });
-    [resource("module.eks.aws_eks_cluster.this", cluster), resource("module.eks.aws_eks_node_group.this", group)]
+    [
+        terraform_resource_json("module.eks.aws_eks_cluster.this", cluster),
+        terraform_resource_json("module.eks.aws_eks_node_group.this", group),
+    ]
 }
 
 #[test]
@@ -88,8 +91,10 @@ fn gke_counts_nodes_per_zone_and_lists_each_pool_once() {
             "strategy": "BLUE_GREEN", "blue_green_settings": [{ "standard_rollout_policy": policy }],
         }],
     });
-    let file =
-        state_json(&[resource("google_container_cluster.a", cluster), resource("google_container_node_pool.a", pool)]);
+    let file = state_json(&[
+        terraform_resource_json("google_container_cluster.a", cluster),
+        terraform_resource_json("google_container_node_pool.a", pool),
+    ]);
     let expected = ["count = 6", "\"gke-blue-green\"", "batch = \"20%\"", "addresses = 2048", "{ main = 128 }"];
     assert!(!assert_imports(&file, &expected).contains("main-2"));
 }
@@ -107,8 +112,10 @@ fn an_aks_pool_takes_addresses_for_all_its_pods_from_its_subnet() {
         }],
     });
     let subnet = json!({ "id": "/Subnets/nodes", "name": "nodes", "address_prefixes": ["10.0.0.0/24"] });
-    let file =
-        state_json(&[resource("azurerm_kubernetes_cluster.a", cluster), resource("data.azurerm_subnet.a", subnet)]);
+    let file = state_json(&[
+        terraform_resource_json("azurerm_kubernetes_cluster.a", cluster),
+        terraform_resource_json("data.azurerm_subnet.a", subnet),
+    ]);
     let expected = ["\"1.33.5\"", "max_surge = \"10%\"", "node_soak_duration = \"2m\"", "= 251", "{ system = 101 }"];
     assert_imports(&file, &expected);
 }
@@ -123,9 +130,9 @@ fn sensitive_values_appear_in_no_output() {
         ("/taint/0/value", json!(true)),
     ] {
         let [mut cluster, mut group] = eks_resources("1.33");
-        *group["values"].pointer_mut(pointer).unwrap() = json!(SECRET);
+        *group["values"].pointer_mut(pointer).unwrap() = json!(SENSITIVE_TEST_VALUE);
         // A provider can repeat a sensitive value in an attribute that is not marked.
-        cluster["values"]["name"] = json!(format!("{SECRET}-cluster"));
+        cluster["values"]["name"] = json!(format!("{SENSITIVE_TEST_VALUE}-cluster"));
         let change = json!({ "after": group["values"], "after_sensitive": mask });
         let mut planned = plan_json(&[], &[cluster.clone(), group.clone()]);
         planned["resource_changes"] = json!([{ "address": group["address"], "change": change }]);
@@ -133,7 +140,9 @@ fn sensitive_values_appear_in_no_output() {
         for file in [state_json(&[cluster, group]), planned] {
             assert!(!assert_imports(&file, &["[[node_pool]]"]).contains("hunter2"), "{pointer}");
             let text = file.to_string();
-            for damaged in [&text[..text.len() - 3], &text.replace(&format!("\"{SECRET}\""), SECRET)] {
+            for damaged in
+                [&text[..text.len() - 3], &text.replace(&format!("\"{SENSITIVE_TEST_VALUE}\""), SENSITIVE_TEST_VALUE)]
+            {
                 let output = import_text(damaged);
                 assert!(output.contains("terraform show -json") && !output.contains("hunter2"), "{output}");
             }
@@ -156,7 +165,7 @@ fn a_sensitive_setting_and_a_replaced_pool_are_reported_as_not_simulated() {
 
 #[test]
 fn two_clusters_are_an_error_that_says_how_to_choose() {
-    let other = resource("module.test.aws_eks_cluster.this", json!({ "name": "test" }));
+    let other = terraform_resource_json("module.test.aws_eks_cluster.this", json!({ "name": "test" }));
     assert_imports(
         &state_json(&[&eks_resources("1.33")[..], &[other]].concat()),
         &["--exclude", "module.test.aws_eks_cluster.this"],

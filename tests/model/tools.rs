@@ -6,7 +6,7 @@ use rollproof::sim::outcome::{Outcome, Step, UpgradeResult, Verdict};
 use crate::common::run;
 
 /// Three control-plane nodes, two client nodes, and a workload that loses no requests in a drain.
-const CLUSTER: &str = r#"
+const BASE_SCENARIO_TOML: &str = r#"
 schema = 1
 name = "tools"
 [cluster]
@@ -47,7 +47,7 @@ fn node_pool_toml(name: &str, count: u32) -> String {
 
 fn scenario_from_parts(toml_parts: &[&str], overrides: &[&str]) -> Scenario {
     let overrides: Vec<String> = overrides.iter().map(|&text| text.to_owned()).collect();
-    let text = [&[CLUSTER], toml_parts].concat().concat();
+    let text = [&[BASE_SCENARIO_TOML], toml_parts].concat().concat();
     scenario::parse("tools.toml", &text, &overrides, None).unwrap_or_else(|refused| panic!("{refused}"))
 }
 
@@ -79,7 +79,7 @@ fn max_concurrent(outcome: &Outcome, phase: &str) -> usize {
     steps_in_phase(outcome, phase).map(|step| at(step.start_s)).max().unwrap_or(0)
 }
 
-const ETCD_DOWN: &str = r#"
+const ETCD_MEMBER_STOP_FAULT_TOML: &str = r#"
 [[fault]]
 kind = "etcd-member-stop"
 target = "master-3"
@@ -91,9 +91,9 @@ lasting = "1h"
 /// `internal/app/machined/internal/server/v1alpha1/v1alpha1_server.go`, `Upgrade`, the call that was used up to 1.12.
 #[test]
 fn talosctl_checks_etcd_health_before_a_reboot_only_up_to_1_12() {
-    let now = run_strategy("talos-os", 3, ETCD_DOWN, &[]);
+    let now = run_strategy("talos-os", 3, ETCD_MEMBER_STOP_FAULT_TOML, &[]);
     assert!(violated_invariants(&now).contains(&"etcd-quorum"), "{:?}", now.reasons);
-    let before = run_strategy("talos-os-1.12", 3, ETCD_DOWN, &[]);
+    let before = run_strategy("talos-os-1.12", 3, ETCD_MEMBER_STOP_FAULT_TOML, &[]);
     assert_eq!(before.upgrade.result, UpgradeResult::Failed);
     assert_eq!(before.etcd.map(|etcd| etcd.quorum_breaks), Some(0));
 }
@@ -134,7 +134,7 @@ fn a_started_system_upgrade_controller_plan_continues_after_its_window_closes() 
 /// Source: k3s-io/k3s-upgrade `scripts/upgrade.sh`, `prepare`, waits within the Job of `examples/k3s-upgrade.yaml`,
 /// whose `activeDeadlineSeconds` is 900 by `manifests/system-upgrade-controller.yaml`.
 #[test]
-fn agents_whose_jobs_have_waited_fifteen_minutes_for_the_servers_are_not_upgraded() {
+fn k3s_agents_are_not_upgraded_after_their_jobs_wait_15_minutes_for_the_servers() {
     let slow = run_strategy("system-upgrade-controller", 3, "", &["strategy.install=\"6m\""]);
     assert_eq!(slow.upgrade.result, UpgradeResult::Stalled, "{:?}", slow.upgrade.blocker);
     assert_eq!(steps_in_phase(&slow, "draining").count(), 0, "they are not even cordoned");
@@ -144,7 +144,7 @@ fn agents_whose_jobs_have_waited_fifteen_minutes_for_the_servers_are_not_upgrade
 
 /// Source: AKS documentation, blue-green-node-pool-upgrade, "Upgrade and commit scenario": cordon blue, then add green.
 #[test]
-fn aks_cordons_all_blue_nodes_before_the_first_green_one_is_there() {
+fn aks_cordons_all_blue_nodes_before_it_adds_green_nodes() {
     let outcome = run_strategy("aks-blue-green", 3, "", &[]);
     assert!(phase_start(&outcome, "workers", "premarked") < phase_start(&outcome, "workers", "surge-wait"));
     assert_eq!(outcome.upgrade.result, UpgradeResult::Completed);
@@ -305,7 +305,7 @@ name = "none"
 }
 
 /// A synthetic probe that writes to the API once a second through the control plane's load balancer.
-const API_CLIENT: &str = r#"
+const API_WRITE_PROBE_TOML: &str = r#"
 [[probe]]
 name = "api"
 kind = "api-write"
@@ -328,7 +328,7 @@ fn api_stays_available_during_an_eks_control_plane_rollback() {
     let outcome = run_strategy(
         "eks-managed",
         3,
-        &[API_CLIENT, ZONE_WITHOUT_CAPACITY].concat(),
+        &[API_WRITE_PROBE_TOML, ZONE_WITHOUT_CAPACITY].concat(),
         &["cluster.control_plane.zones=3"],
     );
     assert!(outcome.upgrade.blocker.as_deref().is_some_and(|why| why.contains("rolled back")), "{:?}", outcome.upgrade);
@@ -383,7 +383,7 @@ fn eks_auto_autopilot_rancher_and_k0s_lose_no_requests() {
 fn talos_vip_refuses_connections_while_its_api_server_is_replaced() {
     let address = |preset: &str| {
         let preset = format!("cluster.control_plane.load_balancer=\"{preset}\"");
-        run_strategy("talos-k8s", 2, API_CLIENT, &[&preset])
+        run_strategy("talos-k8s", 2, API_WRITE_PROBE_TOML, &[&preset])
     };
     let failed = |outcome: &Outcome| {
         outcome.probes.values().flat_map(|ends| ends.values()).map(|probe| probe.failed).sum::<u64>()

@@ -11,7 +11,7 @@ use rollproof::world::ids::PodId;
 
 use crate::common::{finished, run};
 
-const CLIENTS: &str =
+const CLIENT_NODE_POOL_TOML: &str =
     "[[node_pool]]\nname = \"clients\"\ncount = 2\nupgrade = false\nruns_apps = false\nin_load_balancer = false\n";
 
 /// Parses a scenario with three control-plane nodes, three workers, client nodes and these versions, followed by the
@@ -19,7 +19,7 @@ const CLIENTS: &str =
 fn try_upgrade_scenario(from_version: &str, to_version: &str, extra_toml: &str) -> Result<Scenario, String> {
     let text = format!(
         "schema = 1\n[cluster]\nversion = {{ from = \"{from_version}\", to = \"{to_version}\" }}\n\
-         [[node_pool]]\nname = \"workers\"\ncount = 3\nzones = 1\n{CLIENTS}{extra_toml}"
+         [[node_pool]]\nname = \"workers\"\ncount = 3\nzones = 1\n{CLIENT_NODE_POOL_TOML}{extra_toml}"
     );
     scenario::parse("versions.toml", &text, &[], None).map_err(|refused| refused.to_string())
 }
@@ -33,9 +33,9 @@ const GRACEFUL_WORKLOAD: &str = "[app.web]\nreplicas = 4\nreadiness = { period =
                        grace = \"60s\"\non_sigterm = \"drain\"\npdb = { max_unavailable = 1 }\n\
                        traffic.users = { from = \"pool:clients\", rps = 50 }\n";
 
-/// The time of the first trace event from `after` on that matches `wanted`, in seconds.
-fn first_event_time(trace: &Trace, after: f64, wanted: impl Fn(&Fact) -> bool) -> Option<f64> {
-    let found = trace.records.iter().filter(|record| record.at.secs_f64() >= after);
+/// The time of the first trace event from `start_secs` on that matches `wanted`, in seconds.
+fn first_event_time(trace: &Trace, start_secs: f64, wanted: impl Fn(&Fact) -> bool) -> Option<f64> {
+    let found = trace.records.iter().filter(|record| record.at.secs_f64() >= start_secs);
     found.map(|record| (record.at.secs_f64(), &record.fact)).find(|(_, fact)| wanted(fact)).map(|(at, _)| at)
 }
 
@@ -181,9 +181,9 @@ fn new_api_server_dies_while_the_old_one_holds_the_port_from_1_24() {
     assert_eq!(returned("1.24.1", "master_exit = \"30s\"\n"), 3, "who waits for the old one finds the port free");
 }
 
-/// Source: KEP-2268.
+/// Source: KEP-2268 (non-graceful node shutdown).
 #[test]
-fn a_stateful_pod_leaves_a_dead_node_that_is_out_of_service_from_1_26_on() {
+fn stateful_set_pod_moves_off_an_out_of_service_node_from_1_26() {
     let rest = "[app.search]\nkind = \"StatefulSet\"\nreplicas = 3\nvolume = {}\n\
                 [[fault]]\nkind = \"node-power-off\"\ntarget = \"workers-1\"\nat = \"60s\"\nlasting = \"never\"\n\
                 [strategy]\nname = \"none\"\n[limits]\nhorizon = \"40m\"\n";

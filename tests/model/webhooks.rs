@@ -137,7 +137,7 @@ fn two_webhooks_failing_on_one_write_are_both_recorded() {
 }
 
 #[test]
-fn a_cluster_whose_webhooks_match_nothing_runs_as_one_without() {
+fn webhooks_that_match_no_request_do_not_change_the_result() {
     for seed in 1..=5 {
         let with = run(&load("webhook-deadlock", &["webhook[0].rules=[\"DELETE nodes/status\"]"]), seed);
         let without = run(&load("webhook-deadlock", &["webhook=[]"]), seed);

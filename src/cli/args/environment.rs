@@ -16,15 +16,15 @@ use clap::{Arg, ArgAction, ArgMatches, CommandFactory, FromArgMatches};
 use super::{Args, Command, ScenarioArgs};
 use crate::cli::input::plan::input_is_scenario;
 
-/// The variable for `--set`.
-pub(super) const SET_VARIABLE: &str = "ROLLPROOF_SET";
+/// The environment variable that supplies `--set` overrides.
+pub(super) const SET_OPTION_ENV_VAR: &str = "ROLLPROOF_SET";
 
-/// The variable for `--context`.
-pub(super) const CONTEXT_VARIABLE: &str = "ROLLPROOF_CONTEXT";
+/// The environment variable that sets `--context`.
+pub(super) const KUBE_CONTEXT_ENV_VAR: &str = "ROLLPROOF_CONTEXT";
 
 /// Pairs of argument ids: the first argument's environment variable is ignored when the second argument is on the
 /// command line.
-const OVERRIDDEN_BY: [(&str, &str); 7] = [
+const ENV_VARS_OVERRIDDEN_BY_FLAGS: [(&str, &str); 7] = [
     ("quiet", "verbose"),
     ("verbose", "quiet"),
     ("write", "no_out"),
@@ -37,18 +37,18 @@ const OVERRIDDEN_BY: [(&str, &str); 7] = [
 /// Ids of the arguments that change the scenario.
 const SCENARIO_OPTIONS: [&str; 8] = ["to", "overrides", "strategy", "runbook", "load", "accept", "facts", "profiles"];
 
-/// The arguments of this process.
+/// The parsed command-line arguments of this process.
 pub(crate) struct ParsedArgs {
     pub(crate) args: Args,
-    /// Variables that change the scenario, which are easy to leave set by accident.
+    /// The environment variables in use that change the scenario. They are easy to leave set by accident.
     pub(crate) scenario_variables: Vec<String>,
 }
 
 /// Invalid arguments, or a request for help or the version.
 pub(crate) struct UsageError {
     pub(crate) error: clap::Error,
-    /// The variables in use, if the command line is valid without them.
-    pub(crate) variables: Vec<String>,
+    /// The `ROLLPROOF_*` environment variables in use, if the command line is valid without them.
+    pub(crate) env_vars_in_use: Vec<String>,
 }
 
 /// Value parser for an on/off option, whose variable may be `1`, `true`, `yes`, `on` or their opposites.
@@ -59,8 +59,8 @@ pub(super) fn switch_parser() -> BoolishValueParser {
 /// Parses the arguments and environment of this process.
 pub(crate) fn parse() -> Result<ParsedArgs, UsageError> {
     // `ROLLPROOF_CONTEXT` makes the input argument optional, so even the first pass must see it.
-    let has_context = std::env::var_os(CONTEXT_VARIABLE).is_some_and(|name| !name.is_empty());
-    let is_kept = |arg: &Arg| has_context && arg.get_env() == Some(CONTEXT_VARIABLE.as_ref());
+    let has_context = std::env::var_os(KUBE_CONTEXT_ENV_VAR).is_some_and(|name| !name.is_empty());
+    let is_kept = |arg: &Arg| has_context && arg.get_env() == Some(KUBE_CONTEXT_ENV_VAR.as_ref());
     let first_pass = map_args(invoked_command(), &|arg| if is_kept(&arg) { arg } else { arg.env(None) });
     let typed = first_pass.try_get_matches().map_err(|error| {
         let error = match error.kind() {
@@ -70,24 +70,24 @@ pub(crate) fn parse() -> Result<ParsedArgs, UsageError> {
             }
             _ => error,
         };
-        UsageError { error, variables: Vec::new() }
+        UsageError { error, env_vars_in_use: Vec::new() }
     })?;
     let given = ids_given_on_command_line(&typed);
     let used = env_vars_in_use(typed.subcommand_name(), &given);
-    let failed = |error| UsageError { error, variables: used.values().cloned().collect() };
+    let failed = |error| UsageError { error, env_vars_in_use: used.values().cloned().collect() };
     let is_for_clap =
-        |arg: &Arg| used.contains_key(arg.get_id().as_str()) && arg.get_env() != Some(SET_VARIABLE.as_ref());
+        |arg: &Arg| used.contains_key(arg.get_id().as_str()) && arg.get_env() != Some(SET_OPTION_ENV_VAR.as_ref());
     let command = map_args(invoked_command(), &|arg| if is_for_clap(&arg) { arg } else { arg.env(None) });
     let mut args = parse_args_with_clap_command(command, std::env::args_os()).map_err(failed)?;
-    if let (Some(plan), Some(text)) = (scenario_args_mut(&mut args.command), std::env::var_os(SET_VARIABLE)) {
+    if let (Some(plan), Some(text)) = (scenario_args_mut(&mut args.command), std::env::var_os(SET_OPTION_ENV_VAR)) {
         let invalid =
-            || failed(clap::Error::raw(ErrorKind::InvalidUtf8, format!("{SET_VARIABLE} is not valid UTF-8\n")));
+            || failed(clap::Error::raw(ErrorKind::InvalidUtf8, format!("{SET_OPTION_ENV_VAR} is not valid UTF-8\n")));
         let mut overrides = split_overrides(text.to_str().ok_or_else(invalid)?);
         // Overrides are applied after `--to`, so an override from the environment would otherwise beat the flag.
         overrides.retain(|setting| !(given.contains("to") && sets_target_version(setting)));
         plan.overrides.splice(..0, overrides);
     }
-    // A scenario on the command line takes precedence over variables that apply only to manifests.
+    // If the input is a scenario, ignore the environment variables that apply only to manifests.
     if let Some(plan) = scenario_args_mut(&mut args.command).filter(|plan| input_is_scenario(plan)) {
         plan.sources.context.take_if(|_| !given.contains("context"));
         plan.sources.facts.take_if(|_| !given.contains("facts"));
@@ -98,7 +98,8 @@ pub(crate) fn parse() -> Result<ParsedArgs, UsageError> {
     Ok(ParsedArgs { args, scenario_variables })
 }
 
-/// The command under the name that the user typed. kubectl runs `kubectl-rollproof` for `kubectl rollproof`.
+/// Returns the clap command, named as the user invoked it: `kubectl rollproof` if the executable is
+/// `kubectl-rollproof`.
 fn invoked_command() -> clap::Command {
     let program = std::env::args_os().next().unwrap_or_default();
     let is_plugin = Path::new(&program).file_stem().is_some_and(|name| name == "kubectl-rollproof");
@@ -135,7 +136,7 @@ fn ids_given_on_command_line(matches: &ArgMatches) -> BTreeSet<&str> {
     own.chain(matches.subcommand().into_iter().flat_map(|(_, matches)| ids_given_on_command_line(matches))).collect()
 }
 
-/// Names of the variables that supply a value to this subcommand, by argument id.
+/// Returns the names of the environment variables that supply a value to this subcommand, keyed by clap argument id.
 fn env_vars_in_use(subcommand: Option<&str>, command_line_ids: &BTreeSet<&str>) -> BTreeMap<String, String> {
     let root = Args::command();
     let own = subcommand.and_then(|name| root.find_subcommand(name)).into_iter().flat_map(clap::Command::get_arguments);
@@ -144,8 +145,8 @@ fn env_vars_in_use(subcommand: Option<&str>, command_line_ids: &BTreeSet<&str>) 
         let value = std::env::var_os(name).filter(|value| !value.is_empty())?;
         let is_switch = matches!(arg.get_action(), ArgAction::SetTrue);
         let is_off = is_switch && matches!(switch_parser().parse_ref(&root, None, &value), Ok(false));
-        let is_overridden = command_line_ids.contains(id) && name != SET_VARIABLE
-            || OVERRIDDEN_BY.iter().any(|(option, by)| *option == id && command_line_ids.contains(by));
+        let is_overridden = command_line_ids.contains(id) && name != SET_OPTION_ENV_VAR
+            || ENV_VARS_OVERRIDDEN_BY_FLAGS.iter().any(|(option, by)| *option == id && command_line_ids.contains(by));
         (!is_off && !is_overridden).then(|| (id.to_owned(), name.to_string_lossy().into_owned()))
     };
     root.get_arguments().chain(own).filter_map(in_use).collect()
@@ -176,8 +177,8 @@ fn scenario_args_mut(command: &mut Command) -> Option<&mut ScenarioArgs> {
     }
 }
 
-fn sets_target_version(setting: &str) -> bool {
-    setting.split_once('=').is_some_and(|(path, _)| path.trim() == "cluster.version.to")
+fn sets_target_version(override_text: &str) -> bool {
+    override_text.split_once('=').is_some_and(|(path, _)| path.trim() == "cluster.version.to")
 }
 
 /// Splits the value of `ROLLPROOF_SET` at newlines and semicolons outside TOML strings, and drops blank entries.
@@ -211,7 +212,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_option_of_run_has_a_variable_in_every_command_that_shares_it() {
+    fn every_run_option_has_an_env_var_in_each_command_that_shares_it() {
         let root = Args::command();
         let run = root.find_subcommand("run").expect("run is a command");
         let options: Vec<&str> = root.get_arguments().chain(run.get_arguments()).filter_map(Arg::get_long).collect();

@@ -1,7 +1,7 @@
 //! Text shown at the end of each command's help. Lines must fit 80 columns, because clap would wrap a longer command.
 //! `tests/command/options.rs` checks that every example parses.
 
-pub(super) const ROOT: &str = "\
+pub(super) const ROOT_HELP_EXAMPLES: &str = "\
 Examples:
   # Create a scenario, simulate it once, then test it with injected faults
   rollproof init
@@ -29,7 +29,7 @@ Exit codes:
    70  internal error
   130  interrupted";
 
-pub(super) const INIT: &str = "\
+pub(super) const INIT_HELP_EXAMPLES: &str = "\
 Examples:
   # Create upgrade.toml
   rollproof init
@@ -37,7 +37,7 @@ Examples:
   # Start from a built-in scenario
   rollproof init my-cluster.toml --from stuck-pdb";
 
-pub(super) const RUN: &str = "\
+pub(super) const RUN_HELP_EXAMPLES: &str = "\
 Examples:
   # Simulate a built-in scenario
   rollproof run no-prestop
@@ -54,7 +54,7 @@ Examples:
   # Change a setting and use another random seed
   rollproof run upgrade.toml --set app.web.replicas=4 --seed 7";
 
-pub(super) const PROVE: &str = "\
+pub(super) const PROVE_HELP_EXAMPLES: &str = "\
 Examples:
   # Check the scenario's objective, with up to one injected fault
   rollproof prove upgrade.toml
@@ -68,7 +68,7 @@ Examples:
   # In CI, fail only on a regression
   rollproof prove upgrade.toml --baseline baseline.json --write junit";
 
-pub(super) const ADVISE: &str = "\
+pub(super) const ADVISE_HELP_EXAMPLES: &str = "\
 Examples:
   # Suggest fixes that do not add replicas
   rollproof advise no-prestop --keep app.web.replicas
@@ -79,7 +79,7 @@ Examples:
   # Suggest fixes for a live cluster, read with kubectl
   rollproof advise --context prod";
 
-pub(super) const COMPARE: &str = "\
+pub(super) const COMPARE_HELP_EXAMPLES: &str = "\
 Examples:
   # Compare two upgrade strategies
   rollproof compare upgrade.toml --strategies kops,kubeadm
@@ -90,7 +90,7 @@ Examples:
   # Compare the scenario's variants, and write a report to share
   rollproof compare upgrade.toml --write html";
 
-pub(super) const SHELL: &str = "\
+pub(super) const SHELL_HELP_EXAMPLES: &str = "\
 Examples:
   # Upgrade a simulated cluster by hand; type `help` for the commands
   rollproof shell book-ch18
@@ -98,19 +98,19 @@ Examples:
   # Continue a saved session on your own manifests
   rollproof shell manifests/ --runbook upgrade.sh";
 
-pub(super) const RARE: &str = "\
+pub(super) const RARE_HELP_EXAMPLES: &str = "\
 Examples:
   # Check that etcd loses quorum in fewer than 0.1% of upgrades
   rollproof rare rare-quorum --of etcd-quorum --bound 0.001";
 
-pub(super) const MERGE: &str = "\
+pub(super) const MERGE_HELP_EXAMPLES: &str = "\
 Examples:
   # Split a proof into two shards, then combine them
   rollproof prove upgrade.toml --shard 1/2 --out shard1
   rollproof prove upgrade.toml --shard 2/2 --out shard2
   rollproof merge shard1 shard2";
 
-pub(super) const VERIFY: &str = "\
+pub(super) const VERIFY_HELP_EXAMPLES: &str = "\
 Examples:
   # Repeat every run in the certificate
   rollproof verify certificate.json
@@ -118,17 +118,17 @@ Examples:
   # Spot-check one batch of runs in ten
   rollproof verify certificate.json --every 10";
 
-pub(super) const EXPLAIN: &str = "\
+pub(super) const EXPLAIN_HELP_EXAMPLES: &str = "\
 Examples:
   # Explain a failed run; `run` prints the directory after \"written:\"
   rollproof explain output/no-prestop/*-seed1";
 
-pub(super) const FIDELITY: &str = "\
+pub(super) const FIDELITY_HELP_EXAMPLES: &str = "\
 Examples:
   # Compare the simulator with the built-in measurements of an etcd failure
   rollproof fidelity --only etcdkill";
 
-pub(super) const CHECK: &str = "\
+pub(super) const CHECK_HELP_EXAMPLES: &str = "\
 Examples:
   # Report errors and risky settings
   rollproof check upgrade.toml
@@ -136,7 +136,7 @@ Examples:
   # Show the default values that apply
   rollproof check upgrade.toml --resolved";
 
-pub(super) const IMPORT: &str = "\
+pub(super) const IMPORT_HELP_EXAMPLES: &str = "\
 Examples:
   # Generate a scenario from the manifests of one namespace
   rollproof import manifests/ --namespace shop > upgrade.toml
@@ -148,7 +148,7 @@ Examples:
   # Export a live cluster to a file, to simulate it on another machine
   $(rollproof import --print-command) > cluster.yaml";
 
-pub(super) const LAB: &str = "\
+pub(super) const LAB_HELP_EXAMPLES: &str = "\
 Examples:
   # List the labs
   rollproof lab
@@ -156,7 +156,7 @@ Examples:
   # Start the first lab
   rollproof lab start 1 lab1";
 
-pub(super) const LAB_START: &str = "\
+pub(super) const LAB_START_HELP_EXAMPLES: &str = "\
 Examples:
   # Start lab 1 in the directory lab1
   rollproof lab start 1 lab1
@@ -167,7 +167,7 @@ Examples:
   # Start all built-in labs for two students
   rollproof lab start --all class/ada class/ben";
 
-pub(super) const LAB_CHECK: &str = "\
+pub(super) const LAB_CHECK_HELP_EXAMPLES: &str = "\
 Examples:
   # Check your solution in the directory lab1
   rollproof lab check lab1
@@ -175,17 +175,17 @@ Examples:
   # Grade a directory that a student handed in for lab 2
   rollproof lab check class/ada/lab-2 --lab 2";
 
-pub(super) const LAB_HINT: &str = "\
+pub(super) const LAB_HINT_HELP_EXAMPLES: &str = "\
 Examples:
   # Show the next hint for the lab in the directory lab1
   rollproof lab hint lab1";
 
-pub(super) const LAB_STATUS: &str = "\
+pub(super) const LAB_STATUS_HELP_EXAMPLES: &str = "\
 Examples:
   # Export the progress of a class that has one directory per student
   rollproof lab status class/ --csv > progress.csv";
 
-pub(super) const LAB_ANSWERS: &str = "\
+pub(super) const LAB_ANSWERS_HELP_EXAMPLES: &str = "\
 Examples:
   # Show the reference solution for lab 1
   rollproof lab answers 1
@@ -193,12 +193,12 @@ Examples:
   # Test a lab that you wrote
   rollproof lab answers course/quorum";
 
-pub(super) const LAB_EXPORT: &str = "\
+pub(super) const LAB_EXPORT_HELP_EXAMPLES: &str = "\
 Examples:
   # Use lab 10 as the starting point for your own lab
   rollproof lab export 10 course/my-lab";
 
-pub(super) const LIST: &str = "\
+pub(super) const LIST_HELP_EXAMPLES: &str = "\
 Examples:
   # List the invariants that an upgrade can be checked against
   rollproof list invariants
@@ -206,7 +206,7 @@ Examples:
   # Show how the upgrade strategies differ from each other
   rollproof list strategies --verbose";
 
-pub(super) const SHOW: &str = "\
+pub(super) const SHOW_HELP_EXAMPLES: &str = "\
 Examples:
   # Describe an upgrade strategy and its settings
   rollproof show eks-managed
@@ -214,22 +214,22 @@ Examples:
   # Describe the PodDisruptionBudget invariant
   rollproof show pdb";
 
-pub(super) const GUIDE: &str = "\
+pub(super) const GUIDE_HELP_EXAMPLES: &str = "\
 Examples:
   # Read the getting-started page
   rollproof guide first";
 
-pub(super) const SCHEMA: &str = "\
+pub(super) const SCHEMA_HELP_EXAMPLES: &str = "\
 Examples:
   # Save the schema for scenario files, for use in an editor
   rollproof schema scenario > scenario.schema.json";
 
-pub(super) const COMPLETIONS: &str = "\
+pub(super) const COMPLETIONS_HELP_EXAMPLES: &str = "\
 Examples:
   # Save the completion script for Bash
   rollproof completions bash > rollproof.bash";
 
-pub(super) const MAN: &str = "\
+pub(super) const MAN_HELP_EXAMPLES: &str = "\
 Examples:
   # Read the man page for `rollproof prove`
   rollproof man prove | man -l -";

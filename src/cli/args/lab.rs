@@ -8,7 +8,7 @@ use super::examples;
 
 /// `rollproof lab`.
 #[derive(Debug, clap::Args)]
-pub(crate) struct Labs {
+pub(crate) struct LabArgs {
     /// `None` lists the labs.
     #[command(subcommand)]
     pub(crate) action: Option<LabAction>,
@@ -17,10 +17,10 @@ pub(crate) struct Labs {
 #[derive(Debug, Subcommand)]
 pub(crate) enum LabAction {
     /// Create a lab's files in a directory and print the instructions
-    #[command(after_help = examples::LAB_START)]
-    Start(LabStart),
+    #[command(after_help = examples::LAB_START_HELP_EXAMPLES)]
+    Start(LabStartArgs),
     /// Check your solution: exits 0 if it passes, 1 if it fails, 2 if a file is invalid
-    #[command(after_help = examples::LAB_CHECK)]
+    #[command(after_help = examples::LAB_CHECK_HELP_EXAMPLES)]
     Check {
         /// Directory created by `rollproof lab start`
         #[arg(default_value = ".")]
@@ -31,7 +31,7 @@ pub(crate) enum LabAction {
         lab: Option<PathBuf>,
     },
     /// Show the next hint for a lab
-    #[command(after_help = examples::LAB_HINT)]
+    #[command(after_help = examples::LAB_HINT_HELP_EXAMPLES)]
     Hint {
         /// Directory created by `rollproof lab start`
         #[arg(default_value = ".")]
@@ -42,7 +42,7 @@ pub(crate) enum LabAction {
         lab: Option<PathBuf>,
     },
     /// Check every lab under a directory and report each student's progress
-    #[command(after_help = examples::LAB_STATUS)]
+    #[command(after_help = examples::LAB_STATUS_HELP_EXAMPLES)]
     Status {
         /// Directory of one lab, of one student's labs, or of a whole class
         #[arg(default_value = ".")]
@@ -57,13 +57,13 @@ pub(crate) enum LabAction {
         csv: bool,
     },
     /// Test and explain the reference solutions and hints (for teachers)
-    #[command(after_help = examples::LAB_ANSWERS)]
+    #[command(after_help = examples::LAB_ANSWERS_HELP_EXAMPLES)]
     Answers {
         /// Lab number, range such as 1-7, or path of a lab folder [default: all built-in labs]
         lab: Option<PathBuf>,
     },
     /// Write a built-in lab's folder, to adapt it for your own class
-    #[command(after_help = examples::LAB_EXPORT)]
+    #[command(after_help = examples::LAB_EXPORT_HELP_EXAMPLES)]
     Export {
         /// Lab number, as listed by `rollproof lab`
         number: usize,
@@ -74,7 +74,7 @@ pub(crate) enum LabAction {
 
 /// `rollproof lab start`.
 #[derive(Debug, clap::Args)]
-pub(crate) struct LabStart {
+pub(crate) struct LabStartArgs {
     /// Lab number as listed by `rollproof lab`, range such as 1-7, or path of a lab folder or of a folder of them
     #[arg(required_unless_present = "all")]
     pub(crate) lab: Option<PathBuf>,

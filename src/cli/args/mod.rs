@@ -14,9 +14,10 @@ use rollproof::sim::MODEL_VERSION;
 
 use super::aliases;
 pub(crate) use environment::{ParsedArgs, UsageError, parse, parse_args_ignoring_env};
-pub(crate) use lab::{LabAction, LabStart, Labs};
+pub(crate) use lab::{LabAction, LabArgs, LabStartArgs};
 pub(crate) use simulation::{
-    Advise, Check, Compare, Explain, Fidelity, ManifestSources, Merge, Prove, Rare, Run, ScenarioArgs, Shell, Verify,
+    AdviseArgs, CheckArgs, CompareArgs, ExplainArgs, FidelityArgs, ManifestSources, MergeArgs, ProveArgs, RareArgs,
+    RunArgs, ScenarioArgs, ShellArgs, VerifyArgs,
 };
 
 /// Help heading of the options that every command accepts.
@@ -24,11 +25,12 @@ const GLOBAL_HEADING: &str = "Global options";
 /// Help heading of the options that select what `import` reads.
 const FILTER_HEADING: &str = "Filter options";
 
-static VERSION: LazyLock<String> = LazyLock::new(|| format!("{} (model {MODEL_VERSION})", env!("CARGO_PKG_VERSION")));
+static VERSION_TEXT: LazyLock<String> =
+    LazyLock::new(|| format!("{} (model {MODEL_VERSION})", env!("CARGO_PKG_VERSION")));
 
 /// Simulate a Kubernetes upgrade to prove or refute that it is zero-downtime
 #[derive(Debug, Parser)]
-#[command(name = "rollproof", version = VERSION.as_str(), max_term_width = 80, after_help = examples::ROOT)]
+#[command(name = "rollproof", version = VERSION_TEXT.as_str(), max_term_width = 80, after_help = examples::ROOT_HELP_EXAMPLES)]
 pub(crate) struct Args {
     #[command(subcommand)]
     pub(crate) command: Command,
@@ -57,75 +59,75 @@ pub(crate) struct Args {
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Create a starter scenario file that describes a cluster and its upgrade
-    #[command(after_help = examples::INIT)]
-    Init(Init),
+    #[command(after_help = examples::INIT_HELP_EXAMPLES)]
+    Init(InitArgs),
     /// Simulate one upgrade and report its timeline, lost requests and verdict
-    #[command(after_help = examples::RUN)]
-    Run(Run),
+    #[command(after_help = examples::RUN_HELP_EXAMPLES)]
+    Run(RunArgs),
     /// Prove or refute zero downtime over many random seeds and injected faults
-    #[command(after_help = examples::PROVE)]
-    Prove(Prove),
+    #[command(after_help = examples::PROVE_HELP_EXAMPLES)]
+    Prove(ProveArgs),
     /// Find and test the fewest configuration changes that make an upgrade safe
-    #[command(after_help = examples::ADVISE)]
-    Advise(Advise),
+    #[command(after_help = examples::ADVISE_HELP_EXAMPLES)]
+    Advise(AdviseArgs),
     /// Compare upgrade strategies, or values of one setting, on the same random seeds
-    #[command(after_help = examples::COMPARE)]
-    Compare(Compare),
+    #[command(after_help = examples::COMPARE_HELP_EXAMPLES)]
+    Compare(CompareArgs),
     /// Type kubectl, kubeadm and kops commands against a simulated cluster
-    #[command(after_help = examples::SHELL)]
-    Shell(Shell),
+    #[command(after_help = examples::SHELL_HELP_EXAMPLES)]
+    Shell(ShellArgs),
     /// Estimate the probability of a rare failure, such as losing etcd quorum
-    #[command(after_help = examples::RARE)]
-    Rare(Rare),
+    #[command(after_help = examples::RARE_HELP_EXAMPLES)]
+    Rare(RareArgs),
     /// Combine the shards written by `prove --shard` or `compare --shard`
-    #[command(after_help = examples::MERGE)]
-    Merge(Merge),
+    #[command(after_help = examples::MERGE_HELP_EXAMPLES)]
+    Merge(MergeArgs),
     /// Verify a proof certificate by repeating all or some of its simulation runs
-    #[command(after_help = examples::VERIFY)]
-    Verify(Verify),
+    #[command(after_help = examples::VERIFY_HELP_EXAMPLES)]
+    Verify(VerifyArgs),
     /// Show the chain of events behind a failure found by `run` or `prove`
-    #[command(after_help = examples::EXPLAIN)]
-    Explain(Explain),
+    #[command(after_help = examples::EXPLAIN_HELP_EXAMPLES)]
+    Explain(ExplainArgs),
     /// Compare the simulator's predictions with measurements from real clusters
-    #[command(after_help = examples::FIDELITY)]
-    Fidelity(Fidelity),
+    #[command(after_help = examples::FIDELITY_HELP_EXAMPLES)]
+    Fidelity(FidelityArgs),
     /// Validate a scenario and report risky settings without simulating the upgrade
-    #[command(after_help = examples::CHECK)]
-    Check(Check),
+    #[command(after_help = examples::CHECK_HELP_EXAMPLES)]
+    Check(CheckArgs),
     /// Generate a scenario from manifests, kubectl output, or kOps, Cluster API or eksctl files
-    #[command(after_help = examples::IMPORT)]
-    Import(Import),
+    #[command(after_help = examples::IMPORT_HELP_EXAMPLES)]
+    Import(ImportArgs),
     /// Work through hands-on exercises about Kubernetes upgrades
-    #[command(after_help = examples::LAB)]
-    Lab(Labs),
+    #[command(after_help = examples::LAB_HELP_EXAMPLES)]
+    Lab(LabArgs),
     /// List the built-in upgrade strategies, scenarios, faults, invariants and more
-    #[command(after_help = examples::LIST)]
-    List(List),
+    #[command(after_help = examples::LIST_HELP_EXAMPLES)]
+    List(ListArgs),
     /// Describe an upgrade strategy, scenario, fault or invariant and its settings
-    #[command(after_help = examples::SHOW)]
-    Show(Show),
+    #[command(after_help = examples::SHOW_HELP_EXAMPLES)]
+    Show(ShowArgs),
     /// Print a page of the user guide, or list its pages
-    #[command(after_help = examples::GUIDE)]
+    #[command(after_help = examples::GUIDE_HELP_EXAMPLES)]
     Guide {
         /// Name of the guide page [default: list the pages]
         page: Option<String>,
     },
     /// Print the JSON Schema for scenario files or run results
-    #[command(after_help = examples::SCHEMA)]
+    #[command(after_help = examples::SCHEMA_HELP_EXAMPLES)]
     Schema {
         /// Which JSON Schema to print
         #[arg(value_enum, default_value_t = SchemaKind::Scenario, value_name = "DOCUMENT")]
         of: SchemaKind,
     },
     /// Print a shell completion script
-    #[command(after_help = examples::COMPLETIONS)]
+    #[command(after_help = examples::COMPLETIONS_HELP_EXAMPLES)]
     Completions {
         /// Shell to generate the completion script for
         #[arg(value_enum)]
         shell: clap_complete::Shell,
     },
     /// Print the man page for rollproof or one of its commands
-    #[command(after_help = examples::MAN)]
+    #[command(after_help = examples::MAN_HELP_EXAMPLES)]
     Man {
         /// Command to print the man page for, such as `run`
         command: Option<String>,
@@ -134,7 +136,7 @@ pub(crate) enum Command {
 
 /// `rollproof init`.
 #[derive(Debug, clap::Args)]
-pub(crate) struct Init {
+pub(crate) struct InitArgs {
     /// Scenario file to create (must not exist), or `-` for stdout
     #[arg(default_value = "upgrade.toml")]
     pub(crate) file: PathBuf,
@@ -146,7 +148,7 @@ pub(crate) struct Init {
 
 /// `rollproof import`.
 #[derive(Debug, clap::Args)]
-pub(crate) struct Import {
+pub(crate) struct ImportArgs {
     /// Files or directories to import (read recursively), or `-` for stdin
     #[arg(value_name = "PATH", required_unless_present_any = ["filename", "print_command", "context"])]
     pub(crate) paths: Vec<PathBuf>,
@@ -168,11 +170,11 @@ pub(crate) struct Import {
     pub(crate) sources: ManifestSources,
 
     /// Kubernetes version to upgrade to, such as 1.34 [default: next minor version]
-    #[arg(long, env = "ROLLPROOF_TO", value_name = "VERSION", help_heading = simulation::SCENARIO)]
+    #[arg(long, env = "ROLLPROOF_TO", value_name = "VERSION", help_heading = simulation::SCENARIO_HELP_HEADING)]
     pub(crate) to: Option<String>,
 
     /// Upgrade strategy (see `rollproof list strategies`) [default: detected from the input]
-    #[arg(long, env = "ROLLPROOF_STRATEGY", value_name = "NAME", help_heading = simulation::SCENARIO)]
+    #[arg(long, env = "ROLLPROOF_STRATEGY", value_name = "NAME", help_heading = simulation::SCENARIO_HELP_HEADING)]
     pub(crate) strategy: Option<String>,
 
     /// Import only these namespaces (comma-separated)
@@ -190,7 +192,7 @@ pub(crate) struct Import {
 
 /// `rollproof list`.
 #[derive(Debug, clap::Args)]
-pub(crate) struct List {
+pub(crate) struct ListArgs {
     /// Category to list [default: all categories]
     #[arg(value_enum, ignore_case = true)]
     pub(crate) kind: Option<ListCategory>,
@@ -198,7 +200,7 @@ pub(crate) struct List {
 
 /// `rollproof show`.
 #[derive(Debug, clap::Args)]
-pub(crate) struct Show {
+pub(crate) struct ShowArgs {
     /// A name from `rollproof list`, or a Kubernetes term such as pdb, hpa or preStop
     pub(crate) name: String,
 }

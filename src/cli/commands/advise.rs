@@ -13,7 +13,7 @@ use rollproof::report::{advise_text, fixed_scenario};
 use serde::Serialize;
 
 use super::init;
-use crate::cli::args::{Advise, Args};
+use crate::cli::args::{AdviseArgs, Args};
 use crate::cli::exit::{Exit, Failure};
 use crate::cli::input::plan::ScenarioSource;
 use crate::cli::output::progress::StageProgress;
@@ -21,13 +21,15 @@ use crate::cli::output::result;
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::patch;
 
-/// The simulation events to spend on confirming the changes unless --seeds is given: a few seconds of CPU time.
+/// The number of simulation events to spend on testing suggested changes unless --seeds is given: a few seconds of CPU
+/// time.
 const DEFAULT_EVENT_BUDGET: u64 = 10_000_000;
-/// The most workloads for which the patch is simulated even without --patch. An estimate of what takes a few seconds.
+/// Maximum number of workloads for which the patched manifests are simulated even without --patch. An estimate of what
+/// takes a few seconds.
 const VERIFIED_WORKLOADS_MAX: usize = 50;
 
 /// Searches for fixes, writes the requested files and prints the suggested changes.
-pub(crate) fn advise(args: &Args, options: &Advise, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let source = ScenarioSource::resolve(&options.plan, terminal)?;
     let plan = source.scenario(&options.plan)?;
     if !plan.warnings.is_empty() {
@@ -84,7 +86,7 @@ struct AdviceJsonOutput<'a> {
 /// suggested changes.
 fn write_fixes_and_print_advice(
     args: &Args,
-    options: &Advise,
+    options: &AdviseArgs,
     source: &ScenarioSource,
     mut advice: Advice,
     mut delivery: Option<Delivery<'_>>,
@@ -118,7 +120,7 @@ fn write_fixes_and_print_advice(
 
 /// Writes the `--patch` directory, then the `--apply` scenario file, which may be inside that directory.
 fn write_patch_and_fixed_scenario(
-    options: &Advise,
+    options: &AdviseArgs,
     source: &ScenarioSource,
     advice: &Advice,
     delivery: Option<&mut Delivery<'_>>,
@@ -146,17 +148,17 @@ fn fixed_scenario_text(source: &ScenarioSource, advice: &Advice) -> String {
         ScenarioSource::File(path) => {
             path.is_file().then(|| crate::cli::storage::files::read_text(path).ok()).flatten()
         }
-        ScenarioSource::Shipped(shipped) => Some(shipped.text.to_owned()),
+        ScenarioSource::BuiltIn(shipped) => Some(shipped.text.to_owned()),
         ScenarioSource::Stdin(bytes) => String::from_utf8(bytes.clone()).ok(),
     };
     original.map_or_else(|| advice.document.clone(), |text| fixed_scenario::of_file(&text, advice))
 }
 
 /// The next step after a refuted run: the `advise` command for the same input.
-pub(crate) fn suggested_advise_command_line(plan: &crate::cli::args::ScenarioArgs) -> Vec<String> {
+pub(crate) fn suggested_advise_command_line(scenario_args: &crate::cli::args::ScenarioArgs) -> Vec<String> {
     let mut words = ["rollproof", "advise"].map(str::to_owned).to_vec();
-    words.extend(crate::cli::input::plan::input_and_override_args(plan));
-    let output = match crate::cli::input::plan::input_is_scenario(plan) {
+    words.extend(crate::cli::input::plan::input_and_override_args(scenario_args));
+    let output = match crate::cli::input::plan::input_is_scenario(scenario_args) {
         true => ["--apply", "fixed.toml"],
         false => ["--patch", "fixes/"],
     };
@@ -166,12 +168,12 @@ pub(crate) fn suggested_advise_command_line(plan: &crate::cli::args::ScenarioArg
 
 /// Suggests fixes for a refuted run, tested on its seed. Returns nothing for a run of more than `SHORT_RUN` events, to
 /// avoid a long wait. Errors are ignored, because the result is already final.
-pub(crate) fn suggest_fixes(plan: &Scenario, seed: u64, events: u64, terminal: &Terminal) -> Vec<String> {
+pub(crate) fn suggest_fixes(scenario: &Scenario, seed: u64, events: u64, terminal: &Terminal) -> Vec<String> {
     if events > SHORT_RUN {
         return Vec::new();
     }
     let (stop, told) = (terminal.interrupt().flag(), |_: &str, _, _| {});
     let mut work = Work { jobs: 1, progress: &told, stop, over: &|| false, journal: &mut NoJournal };
-    let advice = after_run(plan, seed, &mut work).ok().flatten();
+    let advice = after_run(scenario, seed, &mut work).ok().flatten();
     advice.map(|advice| advise_text::next(&advice)).unwrap_or_default()
 }

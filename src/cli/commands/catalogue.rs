@@ -11,7 +11,7 @@ use rollproof::{fault, guide, scenario};
 use serde_json::json;
 
 use crate::cli::aliases::{self, AliasedArgument};
-use crate::cli::args::{Args, List, ListCategory, OutputFormat, SchemaKind, Show};
+use crate::cli::args::{Args, ListArgs, ListCategory, OutputFormat, SchemaKind, ShowArgs};
 use crate::cli::exit::{Exit, Failure, unknown_name_error};
 use crate::cli::input::scenarios;
 use crate::cli::output::terminal::Terminal;
@@ -23,20 +23,20 @@ const STRATEGY_DIFFERENCES: &str = include_str!("../../strategy/differences.md")
 struct CategoryListing {
     kind: ListCategory,
     name: &'static str,
-    things: Vec<ListEntry>,
+    entries: Vec<ListEntry>,
 }
 
 /// An entry of `rollproof list`, with its summary and the manual that `rollproof show` prints.
 pub(crate) struct ListEntry {
     pub(crate) name: String,
-    pub(crate) about: String,
-    pub(crate) manual: String,
+    pub(crate) summary: String,
+    pub(crate) manual_text: String,
 }
 
 impl ListEntry {
     fn from_catalog_entry(entry: &'static Entry, columns: usize) -> ListEntry {
         let manual = manual_within(entry, columns);
-        ListEntry { name: entry.name.to_owned(), about: entry.about.to_owned(), manual }
+        ListEntry { name: entry.name.to_owned(), summary: entry.about.to_owned(), manual_text: manual }
     }
 }
 
@@ -50,7 +50,7 @@ fn output_width(args: &Args, terminal: &Terminal) -> usize {
 
 /// All categories and their entries, with manuals wrapped to `columns`.
 fn all_category_listings(columns: usize) -> Vec<CategoryListing> {
-    let category = |kind, name, things| CategoryListing { kind, name, things };
+    let category = |kind, name, things| CategoryListing { kind, name, entries: things };
     let strategies = catalog::CATALOG.iter().map(|strategy| ListEntry::from_catalog_entry(strategy.entry, columns));
     let rollouts = delivery::CATALOG.iter().map(|tool| ListEntry::from_catalog_entry(tool.entry, columns));
     let faults = fault::CATALOG.iter().map(|fault| ListEntry::from_catalog_entry(fault.entry, columns));
@@ -59,16 +59,21 @@ fn all_category_listings(columns: usize) -> Vec<CategoryListing> {
     let of_compare = |format: &ComparisonFormat| format!("`compare --write {}` writes {}.\n", format.name, format.file);
     let formats = formats::CATALOG.iter().map(|format| ListEntry {
         name: format.name.to_owned(),
-        about: format.about.to_owned(),
-        manual: format!("{}: {}\n\nWritten to {} by `--write {}`", format.name, format.about, format.file, format.name)
-            + if format.of_proofs { ". Supported by `run` and `prove`.\n" } else { ". Supported by `run` only.\n" }
-            + &compare_formats::find(format.name).map(of_compare).unwrap_or_default(),
+        summary: format.about.to_owned(),
+        manual_text: format!(
+            "{}: {}\n\nWritten to {} by `--write {}`",
+            format.name, format.about, format.file, format.name
+        ) + if format.of_proofs {
+            ". Supported by `run` and `prove`.\n"
+        } else {
+            ". Supported by `run` only.\n"
+        } + &compare_formats::find(format.name).map(of_compare).unwrap_or_default(),
     });
     let only_of_compare = compare_formats::CATALOG.iter().filter(|format| formats::find(format.name).is_none());
     let formats = formats.chain(only_of_compare.map(|format| ListEntry {
         name: format.name.to_owned(),
-        about: format.about.to_owned(),
-        manual: format!("{}: {}\n\n{}", format.name, format.about, of_compare(format)),
+        summary: format.about.to_owned(),
+        manual_text: format!("{}: {}\n\n{}", format.name, format.about, of_compare(format)),
     }));
     vec![
         category(ListCategory::Strategies, "strategies", strategies.collect()),
@@ -81,13 +86,12 @@ fn all_category_listings(columns: usize) -> Vec<CategoryListing> {
     ]
 }
 
-/// The entries of all categories.
 pub(crate) fn entries_of_all_categories(columns: usize) -> Vec<ListEntry> {
-    all_category_listings(columns).into_iter().flat_map(|category| category.things).collect()
+    all_category_listings(columns).into_iter().flat_map(|category| category.entries).collect()
 }
 
 /// Prints the name and summary of each entry in the requested categories.
-pub(crate) fn list(args: &Args, list: &List, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(crate) fn run_list_command(args: &Args, list: &ListArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let asked = |category: &CategoryListing| list.kind.is_none_or(|kind| kind == category.kind);
     let columns = output_width(args, terminal);
     let listed: Vec<CategoryListing> = all_category_listings(columns).into_iter().filter(asked).collect();
@@ -98,18 +102,18 @@ pub(crate) fn list(args: &Args, list: &List, terminal: &mut Terminal) -> Result<
         OutputFormat::Json => categories_as_json(&listed),
     };
     terminal.print(&page)?;
-    Ok(Exit::Holds)
+    Ok(Exit::Success)
 }
 
 fn categories_as_text(listed: &[CategoryListing], with_headings: bool, columns: usize) -> String {
     let mut page = String::new();
     for category in listed {
         if with_headings {
-            // `laws` is the released JSON key.
+            // The category is named `laws` in JSON output for compatibility, but the text heading says "invariants".
             let heading = if category.kind == ListCategory::Laws { "invariants" } else { category.name };
             page.push_str(&format!("{}\n", heading.to_uppercase()));
         }
-        page.push_str(&format_entries(&category.things, columns));
+        page.push_str(&format_entries(&category.entries, columns));
     }
     page
 }
@@ -119,7 +123,7 @@ pub(crate) fn format_entries(list_entries: &[ListEntry], columns: usize) -> Stri
     let longest = list_entries.iter().map(|thing| thing.name.len()).max().unwrap_or_default();
     let mut page = String::new();
     for thing in list_entries {
-        for (index, line) in wrapped(&thing.about, columns.saturating_sub(longest + 4)).iter().enumerate() {
+        for (index, line) in wrapped(&thing.summary, columns.saturating_sub(longest + 4)).iter().enumerate() {
             let name = if index == 0 { thing.name.as_str() } else { "" };
             page.push_str(&format!("  {name:<longest$}  {line}\n"));
         }
@@ -129,7 +133,7 @@ pub(crate) fn format_entries(list_entries: &[ListEntry], columns: usize) -> Stri
 
 fn categories_as_json(listed: &[CategoryListing]) -> String {
     let members = |category: &CategoryListing| -> Vec<serde_json::Value> {
-        category.things.iter().map(|thing| json!({ "name": thing.name, "about": thing.about })).collect()
+        category.entries.iter().map(|thing| json!({ "name": thing.name, "about": thing.summary })).collect()
     };
     let all: serde_json::Map<String, serde_json::Value> =
         listed.iter().map(|category| (category.name.to_owned(), members(category).into())).collect();
@@ -137,27 +141,27 @@ fn categories_as_json(listed: &[CategoryListing]) -> String {
 }
 
 /// Prints the manual of one strategy, scenario, fault or other entry.
-pub(crate) fn show(args: &Args, show: &Show, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(crate) fn run_show_command(args: &Args, show: &ShowArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let columns = output_width(args, terminal);
     let mut things = entries_of_all_categories(columns);
     // Scenarios in subdirectories have no entry in `rollproof list`, so look them up by name.
     things.extend(scenarios::find_scenario_entry(&show.name, columns));
     let names: Vec<&str> = things.iter().map(|thing| thing.name.as_str()).collect();
-    let name = aliases::resolve_name_or_alias(AliasedArgument::Entry, &show.name, &names);
+    let name = aliases::resolve_name_or_alias(AliasedArgument::ShowArg, &show.name, &names);
     let Some(thing) = things.iter().find(|thing| Some(thing.name.as_str()) == name) else {
         let meant = nearest(&show.name, names).or_else(|| shipped::meant(&show.name));
         return Err(unknown_name_error("name", &show.name, meant, "rollproof list"));
     };
     print_alias_note(&show.name, &thing.name, terminal);
     let page = match args.output {
-        OutputFormat::Text => thing.manual.clone(),
+        OutputFormat::Text => thing.manual_text.clone(),
         OutputFormat::Json => {
-            let page = json!({ "name": thing.name, "about": thing.about, "manual": thing.manual });
+            let page = json!({ "name": thing.name, "about": thing.summary, "manual": thing.manual_text });
             format!("{page:#}\n")
         }
     };
     terminal.print(&page)?;
-    Ok(Exit::Holds)
+    Ok(Exit::Success)
 }
 
 /// Tells the user which real name an alias was resolved to.
@@ -168,7 +172,7 @@ fn print_alias_note(term: &str, name: &str, terminal: &Terminal) {
 }
 
 /// Prints a page of the guide, or the list of pages.
-pub(crate) fn guide(page: Option<&str>, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(crate) fn print_guide_page(page: Option<&str>, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let names: Vec<&str> = guide::PAGES.iter().map(|page| page.name).collect();
     let text = match page {
         None => {
@@ -176,9 +180,9 @@ pub(crate) fn guide(page: Option<&str>, terminal: &mut Terminal) -> Result<Exit,
             guide::PAGES.iter().map(line).collect::<String>() + "\nRead a page with `rollproof guide PAGE`.\n"
         }
         Some(name) => {
-            match guide::find(name)
-                .or_else(|| aliases::resolve_name_or_alias(AliasedArgument::Page, name, &names).and_then(guide::find))
-            {
+            match guide::find(name).or_else(|| {
+                aliases::resolve_name_or_alias(AliasedArgument::GuideArg, name, &names).and_then(guide::find)
+            }) {
                 Some(page) => {
                     print_alias_note(name, page.name, terminal);
                     page.text.to_owned()
@@ -194,15 +198,14 @@ pub(crate) fn guide(page: Option<&str>, terminal: &mut Terminal) -> Result<Exit,
         }
     };
     terminal.print(&text)?;
-    Ok(Exit::Holds)
+    Ok(Exit::Success)
 }
 
-/// Prints a JSON Schema.
 pub(crate) fn print_schema(schema_kind: SchemaKind, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let schema = match schema_kind {
         SchemaKind::Scenario => scenario::schema(),
         SchemaKind::Result => rollproof::sim::outcome::schema(),
     };
     terminal.print(&format!("{schema:#}\n"))?;
-    Ok(Exit::Holds)
+    Ok(Exit::Success)
 }

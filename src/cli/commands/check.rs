@@ -7,21 +7,21 @@ use rollproof::scenario::grid::{self, Request};
 use rollproof::{scenario, sim};
 use serde_json::json;
 
-use super::run::run_failure;
-use crate::cli::args::{Args, Check, OutputFormat};
+use super::run::single_run_error_to_failure;
+use crate::cli::args::{Args, CheckArgs, OutputFormat};
 use crate::cli::exit::{Exit, Failure};
 use crate::cli::input::plan::load_scenario;
 use crate::cli::output::terminal::Terminal;
 
 /// Loads the scenario and prints its static findings or, with `--resolved`, the scenario with all defaults filled in.
-pub(crate) fn check(args: &Args, check: &Check, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(crate) fn run_check_command(args: &Args, check: &CheckArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let plan = load_scenario(&check.plan, terminal)?;
     if !plan.warnings.is_empty() {
         terminal.print_note(&format!("{:#}", plan.warnings));
     }
     grid::expand(&plan, &Request::default()).map_err(super::compare::validation_failure)?;
     // One seed is enough: whether the pods fit on the nodes hardly depends on the seed.
-    sim::Simulation::new(&plan, 1, false).map_err(|error| run_failure(&error, 1))?;
+    sim::Simulation::new(&plan, 1, false).map_err(|error| single_run_error_to_failure(&error, 1))?;
     if check.resolved {
         terminal.print(scenario::resolved(&plan))?;
     } else if args.output == OutputFormat::Json {
@@ -39,7 +39,7 @@ pub(crate) fn check(args: &Args, check: &Check, terminal: &mut Terminal) -> Resu
         terminal.print_line(&format!("{}: {found}", plan.name))?;
         terminal.print(&findings_text::render_within(&findings, terminal.color_and_width().columns))?;
     }
-    Ok(Exit::Holds)
+    Ok(Exit::Success)
 }
 
 /// The first line of the output, which counts the warnings (printed on stderr) and the findings (printed below it).

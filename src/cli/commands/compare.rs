@@ -13,10 +13,10 @@ use rollproof::report::{compare_plot, compare_text, json, pairs_plot};
 use rollproof::scenario::grid::{self, Grid, Request};
 use rollproof::scenario::{Refused, Scenario};
 use rollproof::sim::MODEL_VERSION;
-use rollproof::strategy::runbook::RUNBOOK;
+use rollproof::strategy::runbook::RUNBOOK_STRATEGY;
 use serde_json::json;
 
-use crate::cli::args::{Args, Compare, ScenarioArgs};
+use crate::cli::args::{Args, CompareArgs, ScenarioArgs};
 use crate::cli::exit::{Exit, Failure};
 use crate::cli::input::plan::{self, ScenarioSource};
 use crate::cli::input::runbook;
@@ -28,7 +28,7 @@ use crate::cli::storage::index;
 use crate::cli::storage::journal::FileJournal;
 use crate::cli::storage::shard::{self, MergedShards};
 
-/// The subdirectory that gets each variant's scenario.
+/// The subdirectory of a comparison's results that holds each variant's scenario file.
 const VARIANTS_DIR: &str = "variants";
 
 /// The variants to compare and the scenario they were derived from.
@@ -40,14 +40,14 @@ struct ScenarioAndVariants {
 }
 
 /// Runs the comparison, writes its directory and prints the result.
-pub(crate) fn compare(args: &Args, flags: &Compare, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(crate) fn run_compare_command(args: &Args, flags: &CompareArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     compare_resuming_shards(args, flags, None, terminal)
 }
 
 /// Like [`compare`], but continues from the runs of `shards`.
 pub(crate) fn compare_resuming_shards(
     args: &Args,
-    flags: &Compare,
+    flags: &CompareArgs,
     shards: Option<MergedShards<Drawn>>,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
@@ -59,7 +59,7 @@ pub(crate) fn compare_resuming_shards(
     let question = comparison_identity_json(&base, &variants, flags);
     let known = shards.map(|shards| shards.into_results(&question, terminal)).transpose()?;
     let name = format!("compare-{}", &blake3::hash(question.as_bytes()).to_hex()[..8]);
-    let name = shard::folder_name(name, flags.shard);
+    let name = shard::dir_name_with_shard_suffix(name, flags.shard);
     let folder = OutputDir::create_for_proof_or_comparison(&flags.out, &base.name, &base.hash, &name);
     let mut journal = FileJournal::open(folder.as_ref().map(OutputDir::path), &question, flags.shard.is_some())?;
     result::warn_if_unwritable(terminal, journal.ensure_writes_succeeded());
@@ -101,7 +101,7 @@ pub(crate) fn compare_resuming_shards(
 }
 
 /// The options for `--faults 1`, or `None` without it.
-fn risk_options(flags: &Compare) -> Result<Option<RiskOptions>, Failure> {
+fn risk_options(flags: &CompareArgs) -> Result<Option<RiskOptions>, Failure> {
     let mut options = RiskOptions::default();
     if flags.faults == 0 {
         let help = "add --faults 1 to rank the variants by their risk under one fault";
@@ -131,7 +131,7 @@ fn risk_options(flags: &Compare) -> Result<Option<RiskOptions>, Failure> {
 
 /// Calls `run` with the requested threads, a progress bar and the journal (the file that records completed runs).
 fn run_with_progress_and_journal<R>(
-    flags: &Compare,
+    flags: &CompareArgs,
     terminal: &Terminal,
     journal: &mut FileJournal<Drawn>,
     run: impl FnOnce(&mut Work<'_>) -> Result<R, SearchError>,
@@ -144,7 +144,7 @@ fn run_with_progress_and_journal<R>(
 }
 
 /// Identifies a comparison by everything that its runs depend on, as one line of JSON.
-fn comparison_identity_json(base: &Scenario, variants: &[Variant], flags: &Compare) -> String {
+fn comparison_identity_json(base: &Scenario, variants: &[Variant], flags: &CompareArgs) -> String {
     let plans: Vec<(&str, &str)> =
         variants.iter().map(|variant| (variant.name.as_str(), variant.plan.hash.as_str())).collect();
     let mut question = json!({
@@ -158,7 +158,7 @@ fn comparison_identity_json(base: &Scenario, variants: &[Variant], flags: &Compa
 }
 
 /// The words of the command that reproduces this comparison.
-fn reproduce_command(flags: &Compare) -> Vec<String> {
+fn reproduce_command(flags: &CompareArgs) -> Vec<String> {
     let mut words = vec!["rollproof".to_owned(), "compare".to_owned()];
     words.extend(plan::input_and_override_args(&flags.plan));
     let mut option = |name: &str, value: String| {
@@ -183,10 +183,10 @@ fn reproduce_command(flags: &Compare) -> Vec<String> {
 
 /// Converts the validation errors of a scenario's variants into a command failure.
 pub(crate) fn validation_failure(refused: Refused) -> Failure {
-    Failure::Refused { text: format!("{refused:#}"), problems: refused.records() }
+    Failure::InvalidScenario { text: format!("{refused:#}"), problems: refused.records() }
 }
 
-fn load_input(flags: &Compare, terminal: &Terminal) -> Result<ScenarioAndVariants, Failure> {
+fn load_input(flags: &CompareArgs, terminal: &Terminal) -> Result<ScenarioAndVariants, Failure> {
     flags.strategies.iter().try_for_each(|name| plan::check_strategy_name(name))?;
     let source = ScenarioSource::resolve(&flags.plan, terminal)?;
     let mut request = Request::default();
@@ -198,11 +198,12 @@ fn load_input(flags: &Compare, terminal: &Terminal) -> Result<ScenarioAndVariant
     if !flags.strategies.is_empty() || plan.runbook.len() > 1 || flags.vary.is_empty() {
         request.runbooks =
             plan.runbook.drain(..).map(|path| runbook::read_file_or_builtin(&path)).collect::<Result<_, _>>()?;
-        request.strategies.retain(|name| request.runbooks.is_empty() || name != RUNBOOK.entry.name);
+        request.strategies.retain(|name| request.runbooks.is_empty() || name != RUNBOOK_STRATEGY.entry.name);
     }
     let base = source.scenario(&plan).or_else(|failure| {
         // A setting that the scenario's own strategy rejects may be meant for the strategy of a variant.
-        (request.strategy_settings, plan.overrides) = plan.overrides.drain(..).partition(|it| is_strategy_setting(it));
+        (request.strategy_settings, plan.overrides) =
+            plan.overrides.drain(..).partition(|it| is_strategy_setting_override(it));
         match request.strategy_settings.is_empty() {
             true => Err(failure),
             false => source.scenario(&plan).map_err(|other| if flags.strategies.is_empty() { failure } else { other }),
@@ -226,8 +227,8 @@ fn load_input(flags: &Compare, terminal: &Terminal) -> Result<ScenarioAndVariant
 }
 
 /// Whether an override sets a key in `[strategy]` other than the name.
-fn is_strategy_setting(setting: &str) -> bool {
-    let path = setting.split_once('=').map_or(setting, |(path, _)| path).trim();
+fn is_strategy_setting_override(override_text: &str) -> bool {
+    let path = override_text.split_once('=').map_or(override_text, |(path, _)| path).trim();
     path.starts_with("strategy.") && !matches!(path, "strategy.name" | "strategy.hops")
 }
 
@@ -245,7 +246,7 @@ fn variants_recorded_in_shards(shards: &MergedShards<Drawn>) -> Result<ScenarioA
 }
 
 /// Writes the files. `result.json` comes last, so that it exists only if all other files do.
-fn write_reports(folder: &OutputDir, comparison: &Comparison, flags: &Compare) -> Result<(), Failure> {
+fn write_reports(folder: &OutputDir, comparison: &Comparison, flags: &CompareArgs) -> Result<(), Failure> {
     let defect = |error: DrawError| Failure::Internal { message: error.to_string(), seed: None };
     let chart = |name: &str, svg: Result<String, DrawError>, png: Result<Vec<u8>, DrawError>| {
         folder.write(&format!("{name}.svg"), svg.map_err(defect)?.as_bytes())?;

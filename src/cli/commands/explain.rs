@@ -1,4 +1,4 @@
-//! `rollproof explain`: the causal chain of what a run or a proof found.
+//! `rollproof explain`: prints the chain of events that led to a failure found by `run` or `prove`.
 
 use std::path::{Path, PathBuf};
 
@@ -10,14 +10,18 @@ use rollproof::sim::outcome::LIMIT;
 use rollproof::{scenario, sim};
 use serde_json::{Value as Json, json};
 
-use super::run::run_failure;
-use crate::cli::args::{Args, Explain, OutputFormat};
+use super::run::single_run_error_to_failure;
+use crate::cli::args::{Args, ExplainArgs, OutputFormat};
 use crate::cli::exit::{Exit, Failure};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::read_text;
 
 /// Replays the run or counterexample saved in a result directory, and prints the events that led to each violation.
-pub(crate) fn explain(args: &Args, options: &Explain, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(crate) fn run_explain_command(
+    args: &Args,
+    options: &ExplainArgs,
+    terminal: &mut Terminal,
+) -> Result<Exit, Failure> {
     let folder = if options.result.is_dir() { options.result.clone() } else { parent_dir(&options.result) };
     let result = read_text_file(&folder.join("result.json"))?;
     let found: Json =
@@ -39,9 +43,9 @@ pub(crate) fn explain(args: &Args, options: &Explain, terminal: &mut Terminal) -
         ));
     };
     let plan = scenario::load(&folder.join(file), &[], None)
-        .map_err(|refused| Failure::Refused { text: format!("{refused:#}"), problems: refused.records() })?;
+        .map_err(|refused| Failure::InvalidScenario { text: format!("{refused:#}"), problems: refused.records() })?;
     let watch = sim::Watch { trace: true, progress: None, stop: Some(terminal.interrupt().flag()) };
-    let finished = review::run(&plan, seed, watch).map_err(|error| run_failure(&error, seed))?;
+    let finished = review::run(&plan, seed, watch).map_err(|error| single_run_error_to_failure(&error, seed))?;
     if finished.outcome.digest != digest {
         let help = "the result was created by a different version of rollproof; run the scenario again";
         return Err(invalid_result_error(
@@ -50,7 +54,7 @@ pub(crate) fn explain(args: &Args, options: &Explain, terminal: &mut Terminal) -
         ));
     }
     let mut reasons = finished.outcome.reasons.clone();
-    // Caveats (input that is not simulated, assumed values) have no chain of events.
+    // Skip caveats (input that is not simulated, assumed values), because they have no chain of events to explain.
     reasons.retain(|reason| !reason.is_caveat());
     // A counterexample has a short time limit, so reaching it is irrelevant if an invariant was also violated.
     if reasons.iter().any(|reason| reason.law != LIMIT) {
@@ -80,7 +84,7 @@ pub(crate) fn explain(args: &Args, options: &Explain, terminal: &mut Terminal) -
         }
     };
     terminal.print(&page)?;
-    Ok(Exit::Holds)
+    Ok(Exit::Success)
 }
 
 fn parent_dir(path: &Path) -> PathBuf {

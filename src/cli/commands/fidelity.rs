@@ -9,7 +9,7 @@ use rollproof::fidelity::{self, Failed, Work};
 use rollproof::report::safe::escaped;
 use rollproof::report::{fidelity_plot, fidelity_text, json};
 
-use crate::cli::args::{Args, Fidelity};
+use crate::cli::args::{Args, FidelityArgs};
 use crate::cli::exit::{Exit, Failure};
 use crate::cli::output::progress::CountProgress;
 use crate::cli::output::result;
@@ -17,7 +17,11 @@ use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::{OutputDir, read_text};
 
 /// Simulates the measured experiments, writes the result directory and prints the comparison.
-pub(crate) fn fidelity(args: &Args, options: &Fidelity, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(crate) fn run_fidelity_command(
+    args: &Args,
+    options: &FidelityArgs,
+    terminal: &mut Terminal,
+) -> Result<Exit, Failure> {
     if let Some(only) = options.only.as_deref().filter(|only| experiments::find(only).is_none()) {
         let names: Vec<&str> = CATALOG.iter().map(|experiment| experiment.name).collect();
         let help = format!("valid experiments: {}", names.join(", "));
@@ -56,9 +60,9 @@ pub(crate) fn fidelity(args: &Args, options: &Fidelity, terminal: &mut Terminal)
     let page = |on: &Terminal| fidelity_text::render(&found, on.color_and_width());
     result::print_result(args, terminal, &found, page, written)?;
     Ok(match (found.fits, found.rows.judged) {
-        (true, _) => Exit::Holds,
-        (false, 0) => Exit::Undecided,
-        (false, _) => Exit::Refuted,
+        (true, _) => Exit::Success,
+        (false, 0) => Exit::Inconclusive,
+        (false, _) => Exit::CheckFailed,
     })
 }
 

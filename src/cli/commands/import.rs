@@ -5,18 +5,18 @@ use rollproof::report::formats::reproduce;
 use rollproof::report::json;
 use rollproof::scenario;
 
-use crate::cli::args::{Args, Import, OutputFormat};
+use crate::cli::args::{Args, ImportArgs, OutputFormat};
 use crate::cli::exit::{Exit, Failure};
 use crate::cli::input::manifests;
 use crate::cli::input::stdin;
 use crate::cli::output::terminal::Terminal;
 
 /// Imports the manifests, prints the scenario, and validates it as any other command would.
-pub(crate) fn import(args: &Args, flags: &Import, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(crate) fn run_import_command(args: &Args, flags: &ImportArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     if flags.print_command {
         let command = kubectl_export_command(flags, terminal)?;
         terminal.print(&format!("{command}\n"))?;
-        return Ok(Exit::Holds);
+        return Ok(Exit::Success);
     }
     let imported = import_manifests(flags, terminal)?;
     imported.messages.iter().for_each(|message| terminal.print_note(&message.to_string()));
@@ -35,18 +35,18 @@ pub(crate) fn import(args: &Args, flags: &Import, terminal: &mut Terminal) -> Re
     if flags.strict && doubtful > 0 {
         terminal
             .print_note("--strict failed: the import has warnings, assumed values or fields that are not simulated");
-        return Ok(Exit::Refuted);
+        return Ok(Exit::CheckFailed);
     }
-    Ok(Exit::Holds)
+    Ok(Exit::Success)
 }
 
-fn kubectl_export_command(flags: &Import, terminal: &Terminal) -> Result<String, Failure> {
+fn kubectl_export_command(flags: &ImportArgs, terminal: &Terminal) -> Result<String, Failure> {
     let Some(context) = &flags.sources.context else { return Ok(GATHER.to_owned()) };
     let words = import::gather_command(context, terminal.interrupt().flag());
-    words.map(|words| reproduce(&words)).map_err(|error| manifests::to_failure(&error, terminal))
+    words.map(|words| reproduce(&words)).map_err(|error| manifests::manifest_read_failure(&error, terminal))
 }
 
-fn import_manifests(flags: &Import, terminal: &Terminal) -> Result<Imported, Failure> {
+fn import_manifests(flags: &ImportArgs, terminal: &Terminal) -> Result<Imported, Failure> {
     let paths: Vec<_> = flags.paths.iter().chain(&flags.filename).cloned().collect();
     let bytes =
         if paths.iter().any(|path| path.as_os_str() == "-") { stdin::read_stdin(terminal)? } else { Vec::new() };

@@ -7,7 +7,7 @@ use rollproof::report::formats::reproduce;
 use rollproof::report::safe::escaped;
 use rollproof::scenario::shipped;
 
-use crate::cli::args::Init;
+use crate::cli::args::InitArgs;
 use crate::cli::exit::{Exit, Failure, unknown_name_error};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::{OutputDir, path_is_taken};
@@ -16,7 +16,7 @@ use crate::cli::storage::files::{OutputDir, path_is_taken};
 const STARTER_SCENARIO: &str = include_str!("first.toml");
 
 /// Writes or prints the starter scenario, and suggests the next command.
-pub(crate) fn init(options: &Init, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(crate) fn run_init_command(options: &InitArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let text = match &options.from {
         None => STARTER_SCENARIO,
         Some(name) => match shipped::find(name) {
@@ -33,13 +33,13 @@ pub(crate) fn init(options: &Init, terminal: &mut Terminal) -> Result<Exit, Fail
     };
     if options.file == Path::new("-") {
         terminal.print(text)?;
-        return Ok(Exit::Holds);
+        return Ok(Exit::Success);
     }
     create_file(&options.file, text)?;
     let run = ["rollproof", "run", &options.file.to_string_lossy()].map(str::to_owned);
     terminal.print_note(&format!("written: {}", escaped(&options.file.to_string_lossy())));
     terminal.print_note(&format!("next:    {}", escaped(&reproduce(&run))));
-    Ok(Exit::Holds)
+    Ok(Exit::Success)
 }
 
 /// Fails if the path already exists.
@@ -66,7 +66,7 @@ pub(crate) fn create_file(file: &Path, text: &str) -> Result<(), Failure> {
     let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     fs::create_dir_all(folder).map_err(|error| Failure::write_failed(folder, &error))?;
     OutputDir::from_path_unchecked(folder).write_new_file(name, text.as_bytes()).map_err(|failure| match failure {
-        // Name the requested file, not the temporary one.
+        // Report the path that the user asked for, not that of the temporary file.
         Failure::Output { reason, .. } => Failure::write_failed(file, &reason),
         other => other,
     })

@@ -7,17 +7,17 @@ use rollproof::report::safe::escaped;
 use rollproof::report::{json, lab_json, lab_text};
 
 use super::{lab_start, lab_status};
-use crate::cli::args::{Args, LabAction, Labs, OutputFormat};
-use crate::cli::exit::{Exit, Failure, search_failure};
+use crate::cli::args::{Args, LabAction, LabArgs, OutputFormat};
+use crate::cli::exit::{Exit, Failure, search_error_to_failure};
 use crate::cli::input::lab_folder;
 use crate::cli::input::student_dir::{self, ClaimedLabIdentity, HINT_COUNT_FILE};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::OutputDir;
 
 /// Runs the requested `lab` subcommand.
-pub(crate) fn lab(args: &Args, asked: &Labs, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(crate) fn run_lab_command(args: &Args, lab_args: &LabArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let format = args.output;
-    match &asked.action {
+    match &lab_args.action {
         None => match format {
             OutputFormat::Text => terminal.print(&lab_text::list(terminal.color_and_width()))?,
             OutputFormat::Json => terminal.print(&json::render(&lab_json::list()))?,
@@ -31,28 +31,28 @@ pub(crate) fn lab(args: &Args, asked: &Labs, terminal: &mut Terminal) -> Result<
         Some(LabAction::Answers { lab }) => return show_solutions(lab.as_deref(), format, terminal),
         Some(LabAction::Export { number, dir }) => lab_start::export_builtin_lab(*number, dir, format, terminal)?,
     }
-    Ok(Exit::Holds)
+    Ok(Exit::Success)
 }
 
-/// The lab to grade a directory as.
+/// The lab exercise against which a student's directory is graded.
 struct LabToGrade {
     lab: LabDefinition,
-    /// The number or name of the other lab that the directory claims to hold, if `--lab` contradicts it.
-    other_claim: Option<String>,
+    /// The number or name of the lab that the student's directory identifies, if `--lab` names a different one.
+    conflicting_lab_id: Option<String>,
 }
 
-/// Selects the lab that `--lab` names, or else the one that the directory claims.
+/// Selects the lab exercise that `--lab` names, or else the one that the files in the student's directory identify.
 fn select_lab_to_grade(dir: &Path, lab_argument: Option<&Path>) -> Result<LabToGrade, Failure> {
     let Some(lab_argument) = lab_argument else {
-        return Ok(LabToGrade { lab: student_dir::claimed_lab(dir)?, other_claim: None });
+        return Ok(LabToGrade { lab: student_dir::claimed_lab(dir)?, conflicting_lab_id: None });
     };
     let lab = lab_folder::single_lab_named_by(lab_argument)?;
-    // A damaged id file does not matter when the caller names the lab.
+    // Ignore a damaged `lab.id` file, because `--lab` already names the lab.
     Ok(match ClaimedLabIdentity::read(dir).ok().flatten() {
-        None => LabToGrade { lab, other_claim: None },
+        None => LabToGrade { lab, conflicting_lab_id: None },
         Some(claim) => match claim.definition_if_same_lab(&lab) {
-            Some(lab) => LabToGrade { lab, other_claim: None },
-            None => LabToGrade { lab, other_claim: Some(claim.lab_number_or_name()) },
+            Some(lab) => LabToGrade { lab, conflicting_lab_id: None },
+            None => LabToGrade { lab, conflicting_lab_id: Some(claim.lab_number_or_name()) },
         },
     })
 }
@@ -63,9 +63,9 @@ fn grade_student_dir(
     format: OutputFormat,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
-    let LabToGrade { lab, other_claim } = select_lab_to_grade(dir, lab_argument)?;
+    let LabToGrade { lab, conflicting_lab_id: other_claim } = select_lab_to_grade(dir, lab_argument)?;
     let grade = match other_claim {
-        Some(other) => Grade::Fails(format!("this directory holds lab {other}, not lab {}", lab.id()).into()),
+        Some(other) => Grade::GoalMissed(format!("this directory holds lab {other}, not lab {}", lab.id()).into()),
         None => {
             print_grading_notes(dir, &lab, lab_argument.is_none(), terminal);
             let work = student_dir::read_submission(dir, &lab)?;
@@ -78,11 +78,11 @@ fn grade_student_dir(
         OutputFormat::Text => lab_text::render_grade(&lab, &grade, dir, terminal.color_and_width()),
         OutputFormat::Json => json::render(&lab_json::lab_grade_json(&lab, &grade)),
     })?;
-    Ok(if grade.passed() { Exit::Holds } else { Exit::Refuted })
+    Ok(if grade.passed() { Exit::Success } else { Exit::CheckFailed })
 }
 
-/// Says what a check does not look at, and where it got the rules. `is_lab_from_dir` is true if the directory chose the
-/// lab.
+/// Prints notes on which files are not graded and which lab definition is used. `is_lab_from_dir` is true if the lab
+/// was identified from the directory's files instead of `--lab`.
 fn print_grading_notes(dir: &Path, lab: &LabDefinition, is_lab_from_dir: bool, terminal: &Terminal) {
     for file in student_dir::extra_manifests_and_scripts(dir, lab) {
         let editable = lab.files_to_edit().join(" or ");
@@ -102,11 +102,11 @@ fn print_grading_notes(dir: &Path, lab: &LabDefinition, is_lab_from_dir: bool, t
     }
 }
 
-/// Converts the reason why a submission has no grade.
-pub(super) fn grading_error_to_cli_failure(ungraded: GradingError) -> Failure {
-    match ungraded {
+/// Converts the error from grading a student's submission into a command failure.
+pub(super) fn grading_error_to_cli_failure(error: GradingError) -> Failure {
+    match error {
         GradingError::Invalid(errors) => Failure::Input(errors),
-        GradingError::Simulation(failed) => search_failure(failed),
+        GradingError::Simulation(failed) => search_error_to_failure(failed),
     }
 }
 
@@ -116,7 +116,7 @@ fn show_hint(
     format: OutputFormat,
     terminal: &mut Terminal,
 ) -> Result<(), Failure> {
-    let LabToGrade { lab, other_claim } = select_lab_to_grade(dir, lab_argument)?;
+    let LabToGrade { lab, conflicting_lab_id: other_claim } = select_lab_to_grade(dir, lab_argument)?;
     if let Some(other) = other_claim {
         return Err(lab_folder::path_error(dir, &format!("holds lab {}", escaped(&other)), "omit --lab"));
     }
@@ -136,8 +136,9 @@ fn show_hint(
 fn show_solutions(lab_argument: Option<&Path>, format: OutputFormat, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let mut reviewed = Vec::new();
     for lab in lab_argument.map_or_else(|| Ok(builtin::all_labs().to_vec()), lab_folder::labs_named_by)? {
-        let mut defects = review::find_lab_defects(&lab, terminal.interrupt().flag()).map_err(search_failure)?;
-        if let Some((folder, next)) = lab.folder.as_ref().zip(lab.next.as_ref())
+        let mut defects =
+            review::find_lab_defects(&lab, terminal.interrupt().flag()).map_err(search_error_to_failure)?;
+        if let Some((folder, next)) = lab.folder.as_ref().zip(lab.next_lab.as_ref())
             && !lab_folder::is_lab_folder(&folder.with_file_name(next))
         {
             defects.push(format!("`next` is `{next}`, but no lab folder of that name lies beside this one"));
@@ -148,5 +149,5 @@ fn show_solutions(lab_argument: Option<&Path>, format: OutputFormat, terminal: &
         OutputFormat::Text => lab_text::render_solutions(&reviewed, terminal.color_and_width()),
         OutputFormat::Json => json::render(&lab_json::lab_solutions_json(&reviewed)),
     })?;
-    Ok(if reviewed.iter().all(|one| one.defects.is_empty()) { Exit::Holds } else { Exit::Refuted })
+    Ok(if reviewed.iter().all(|one| one.defects.is_empty()) { Exit::Success } else { Exit::CheckFailed })
 }

@@ -4,13 +4,13 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use rollproof::lab::{
-    ANSWERS_FILE, FileSet, ID_FILE, LabDefinition, README_FILE, SETTINGS_FILE, blank_answers_file, builtin,
+    ANSWERS_FILE, FileSet, LAB_ID_FILE, LabDefinition, README_FILE, SETTINGS_FILE, blank_answers_file, builtin,
 };
 use rollproof::report::figures::counted;
 use rollproof::report::formats::reproduce;
 use rollproof::report::{json, lab_json, lab_readme, lab_text};
 
-use crate::cli::args::{LabStart, OutputFormat};
+use crate::cli::args::{LabStartArgs, OutputFormat};
 use crate::cli::exit::Failure;
 use crate::cli::input::lab_folder::{self, all_or_errors, path_error};
 use crate::cli::input::student_dir::ClaimedLabIdentity;
@@ -23,12 +23,13 @@ struct StudentDirSetup {
     lab: LabDefinition,
     /// Whether the directory already held this lab.
     is_resumed: bool,
-    missing: FileSet,
+    missing_files: FileSet,
 }
 
-/// Starts the labs in each directory. Nothing is written unless every directory is free or already holds its lab.
+/// Creates the starting files of the lab exercises in each student directory. Writes nothing if any directory has
+/// conflicting files.
 pub(super) fn set_up_student_dirs(
-    start: &LabStart,
+    start: &LabStartArgs,
     format: OutputFormat,
     terminal: &mut Terminal,
 ) -> Result<(), Failure> {
@@ -42,7 +43,7 @@ pub(super) fn set_up_student_dirs(
     let planned = all_or_errors(
         dirs.iter().flat_map(|dir| labs.iter().map(|lab| plan_student_dir_setup(own_dir(dir, lab), lab))),
     )?;
-    planned.iter().try_for_each(|one| write_files(&one.dir, &one.missing))?;
+    planned.iter().try_for_each(|one| write_files(&one.dir, &one.missing_files))?;
     let to_json = |one: &StudentDirSetup| {
         let file = one.dir.join(one.lab.files_to_edit().first().copied().unwrap_or(README_FILE));
         lab_json::lab_start_json(&one.lab, &file.to_string_lossy())
@@ -51,7 +52,7 @@ pub(super) fn set_up_student_dirs(
         (OutputFormat::Json, [one]) => terminal.print(&json::render(&to_json(one))),
         (OutputFormat::Json, all) => terminal.print(&json::render(&all.iter().map(to_json).collect::<Vec<_>>())),
         (OutputFormat::Text, [one]) => {
-            terminal.print(&lab_text::instructions(&one.lab, terminal.color_and_width()))?;
+            terminal.print(&lab_text::render_lab_instructions(&one.lab, terminal.color_and_width()))?;
             if one.is_resumed {
                 terminal.print_line("This lab was already started, and your files are unchanged.")?;
             }
@@ -78,21 +79,22 @@ fn plan_student_dir_setup(dir: PathBuf, lab: &LabDefinition) -> Result<StudentDi
     }
     let resumed = claim.and_then(|claim| claim.definition_if_same_lab(lab));
     let (is_resumed, lab) = (resumed.is_some(), resumed.unwrap_or_else(|| lab.clone()));
-    let mut missing = lab.start.clone();
-    missing.insert(README_FILE.to_owned(), lab_readme::readme(&lab));
+    let mut missing = lab.starting_files.clone();
+    missing.insert(README_FILE.to_owned(), lab_readme::render_lab_readme(&lab));
     missing.extend((!lab.questions.is_empty()).then(|| (ANSWERS_FILE.to_owned(), blank_answers_file(&lab.questions))));
-    missing.extend((!lab.is_first_edition).then(|| (ID_FILE.to_owned(), ClaimedLabIdentity::id_file_text_for(&lab))));
+    missing
+        .extend((!lab.is_first_edition).then(|| (LAB_ID_FILE.to_owned(), ClaimedLabIdentity::id_file_text_for(&lab))));
     if is_resumed {
         missing.retain(|name, _| !path_is_taken(&dir.join(name)));
     } else {
-        // A directory that has lost only its id file is recognised by its instructions.
+        // If only the `lab.id` file is missing, an unchanged README shows that the directory already holds this lab.
         let readme = lab_folder::read_file(&dir.join(README_FILE), "").ok();
         if readme.as_ref() == missing.get(README_FILE) {
             missing.retain(|name, _| !path_is_taken(&dir.join(name)));
         }
         ensure_files_do_not_exist(&dir, &missing)?;
     }
-    Ok(StudentDirSetup { dir, lab, is_resumed, missing })
+    Ok(StudentDirSetup { dir, lab, is_resumed, missing_files: missing })
 }
 
 fn ensure_files_do_not_exist(dir: &Path, files: &FileSet) -> Result<(), Failure> {
@@ -100,10 +102,11 @@ fn ensure_files_do_not_exist(dir: &Path, files: &FileSet) -> Result<(), Failure>
     taken.map_or(Ok(()), |path| Err(path_error(&path, "already exists", "choose another directory")))
 }
 
-/// Creates files, whose names may include a subfolder. The id file comes first, so an interrupted start can resume.
+/// Creates files, whose names may include a subfolder. Writes `lab.id` first, so that an interrupted `rollproof lab
+/// start` can resume.
 fn write_files(dir: &Path, files: &FileSet) -> Result<(), Failure> {
     for (name, text) in
-        files.get_key_value(ID_FILE).into_iter().chain(files.iter().filter(|(name, _)| *name != ID_FILE))
+        files.get_key_value(LAB_ID_FILE).into_iter().chain(files.iter().filter(|(name, _)| *name != LAB_ID_FILE))
     {
         let (subfolder, name) = name.rsplit_once('/').unwrap_or(("", name));
         let folder = dir.join(subfolder);
@@ -121,7 +124,7 @@ pub(super) fn export_builtin_lab(
     terminal: &mut Terminal,
 ) -> Result<(), Failure> {
     let mut files = builtin::files_of_lab(&lab_folder::builtin_lab_by_number(number)?.name).unwrap_or_default();
-    // `next` names a sibling folder, which the copy does not have.
+    // Comment out the lab's `next` setting, which names a sibling lab folder that is not exported.
     files.entry(SETTINGS_FILE.to_owned()).and_modify(|text| *text = text.replacen("\nnext = ", "\n# next = ", 1));
     ensure_files_do_not_exist(dir, &files)?;
     write_files(dir, &files)?;

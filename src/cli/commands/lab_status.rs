@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use rollproof::base::ColdSort;
+use rollproof::base::DynSort;
 use rollproof::lab::{
-    Grader, GradingError, ID_FILE, LabDefinition, Progress, RUNBOOK_FILE, SCENARIO_FILE, State, StudentProgressRow,
+    Grader, GradingError, LAB_ID_FILE, LabDefinition, Progress, RUNBOOK_FILE, SCENARIO_FILE, State, StudentProgressRow,
 };
 use rollproof::prove::Failed;
 use rollproof::report::{class_csv, class_text, json};
@@ -21,18 +21,18 @@ use crate::cli::output::progress::CountProgress;
 use crate::cli::output::terminal::Terminal;
 
 /// How many levels below a student's directory are searched for labs.
-const MAX_DEPTH: usize = 8;
+const MAX_LAB_SEARCH_DEPTH: usize = 8;
 /// The extensions of submissions that must be extracted before they can be graded.
 const ARCHIVE_EXTENSIONS: [&str; 6] = ["zip", "tar", "gz", "tgz", "7z", "rar"];
 /// The directory in which `rollproof run` stores results by default.
 const RESULTS_DIR: &str = "output";
 
-/// What the search found at a path.
+/// The outcome of searching one path for a student's lab submission.
 enum SubmissionSearchResult {
     /// A directory with the files of a lab.
-    Lab(PathBuf),
-    /// A student or a submission that cannot be graded, with the reason.
-    Nothing(PathBuf, String),
+    LabDir(PathBuf),
+    /// A student's directory or archive that cannot be graded, with the reason.
+    Ungradable(PathBuf, String),
 }
 
 /// Prints the status of the labs in `dir`, which is the directory of one lab, one student or a whole class.
@@ -53,17 +53,17 @@ pub(super) fn print_class_progress(
     let mut rows = Vec::new();
     for one in &found {
         rows.push(match one {
-            SubmissionSearchResult::Lab(folder) => {
+            SubmissionSearchResult::LabDir(folder) => {
                 grade_into_status_row(ungraded_status_row(dir, folder), folder, &labs, &mut grader)?
             }
-            SubmissionSearchResult::Nothing(path, problem) => {
+            SubmissionSearchResult::Ungradable(path, problem) => {
                 StudentProgressRow { problem: Some(problem.clone()), ..ungraded_status_row(dir, path) }
             }
         });
         bar.set_progress(rows.len() as u64, found.len() as u64);
     }
     drop(bar);
-    rows.cold_sort_by(Ord::cmp);
+    rows.dyn_sort_by(Ord::cmp);
     terminal.print(&match format {
         _ if csv => class_csv::lab_status_csv(&rows),
         OutputFormat::Text => class_text::lab_progress_overview(&rows, terminal.color_and_width()),
@@ -74,18 +74,18 @@ pub(super) fn print_class_progress(
 /// Finds the labs under `class_dir`. Every subdirectory and archive in it yields at least one result.
 fn find_student_submissions(class_dir: &Path) -> Result<Vec<SubmissionSearchResult>, Failure> {
     if ClaimedLabIdentity::read(class_dir).is_ok_and(|claim| claim.is_some()) {
-        return Ok(vec![SubmissionSearchResult::Lab(class_dir.to_owned())]);
+        return Ok(vec![SubmissionSearchResult::LabDir(class_dir.to_owned())]);
     }
     let mut found = Vec::new();
     for path in sorted_visible_paths(class_dir)?.into_iter().filter(|path| !is_results_or_teacher_folder(path)) {
         let before = found.len();
-        collect_submissions_under(&path, MAX_DEPTH, &mut BTreeSet::new(), &mut found);
+        collect_submissions_under(&path, MAX_LAB_SEARCH_DEPTH, &mut BTreeSet::new(), &mut found);
         if found.len() == before && path.is_dir() {
-            found.push(SubmissionSearchResult::Nothing(path, "no lab found".to_owned()));
+            found.push(SubmissionSearchResult::Ungradable(path, "no lab found".to_owned()));
         }
     }
     if looks_like_lab(class_dir) {
-        found.push(SubmissionSearchResult::Lab(class_dir.to_owned()));
+        found.push(SubmissionSearchResult::LabDir(class_dir.to_owned()));
     }
     Ok(found)
 }
@@ -100,7 +100,7 @@ fn collect_submissions_under(
     if !path.is_dir() {
         let is_archive = |extension: &&str| path.extension().is_some_and(|it| it.eq_ignore_ascii_case(extension));
         if ARCHIVE_EXTENSIONS.iter().any(is_archive) {
-            found.push(SubmissionSearchResult::Nothing(path.to_owned(), "extract this archive".to_owned()));
+            found.push(SubmissionSearchResult::Ungradable(path.to_owned(), "extract this archive".to_owned()));
         }
         return;
     }
@@ -108,17 +108,17 @@ fn collect_submissions_under(
         return;
     }
     if looks_like_lab(path) {
-        found.push(SubmissionSearchResult::Lab(path.to_owned()));
+        found.push(SubmissionSearchResult::LabDir(path.to_owned()));
     }
     let Ok(inside) = sorted_visible_paths(path) else {
         return found
-            .push(SubmissionSearchResult::Nothing(path.to_owned(), "this directory cannot be read".to_owned()));
+            .push(SubmissionSearchResult::Ungradable(path.to_owned(), "this directory cannot be read".to_owned()));
     };
     for inner in inside.iter().filter(|inner| !is_results_or_teacher_folder(inner)) {
         match depth_left.checked_sub(1) {
             Some(depth_left) => collect_submissions_under(inner, depth_left, visited, found),
             None if inner.is_dir() => {
-                found.push(SubmissionSearchResult::Nothing(inner.clone(), "nested too deeply".to_owned()))
+                found.push(SubmissionSearchResult::Ungradable(inner.clone(), "nested too deeply".to_owned()))
             }
             None => {}
         }
@@ -131,7 +131,7 @@ fn is_results_or_teacher_folder(path: &Path) -> bool {
 }
 
 fn looks_like_lab(dir: &Path) -> bool {
-    [ID_FILE, SCENARIO_FILE, RUNBOOK_FILE].iter().any(|name| dir.join(name).exists())
+    [LAB_ID_FILE, SCENARIO_FILE, RUNBOOK_FILE].iter().any(|name| dir.join(name).exists())
         || student_dir::find_misnamed_file(dir, SCENARIO_FILE).is_some()
 }
 
@@ -169,7 +169,8 @@ fn grade_into_status_row(
         Err(failure) => return invalid(row, failure),
     };
     row.name = Some(claim.lab.clone());
-    // The lab folder that a directory names is never read here, because the student could have written it.
+    // Never load the lab definition from a path given in the student's directory, because the student could have
+    // written it.
     let Some(lab) = teacher_labs
         .iter()
         .find_map(|lab| claim.definition_if_same_lab(lab))

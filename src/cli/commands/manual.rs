@@ -8,16 +8,15 @@ use crate::cli::args::Args;
 use crate::cli::exit::{Exit, Failure};
 use crate::cli::output::terminal::Terminal;
 
-/// Prints the completion script for a shell.
-pub(crate) fn completions(shell: Shell, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(crate) fn print_completion_script(shell: Shell, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let mut script = Vec::new();
     generate(shell, &mut Args::command(), "rollproof", &mut script);
     terminal.print(&String::from_utf8_lossy(&script))?;
-    Ok(Exit::Holds)
+    Ok(Exit::Success)
 }
 
 /// Prints the man page for rollproof, or for `subcommand`.
-pub(crate) fn man(subcommand: Option<&str>, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(crate) fn print_man_page(subcommand: Option<&str>, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let mut all = Args::command();
     // Propagate the global options to the subcommands.
     all.build();
@@ -35,5 +34,5 @@ pub(crate) fn man(subcommand: Option<&str>, terminal: &mut Terminal) -> Result<E
     let mut page = Vec::new();
     Man::new(command).render(&mut page).map_err(|error| Failure::write_failed("<stdout>", &error))?;
     terminal.print(&String::from_utf8_lossy(&page))?;
-    Ok(Exit::Holds)
+    Ok(Exit::Success)
 }

@@ -10,13 +10,13 @@ use rollproof::report::safe::escaped;
 
 use super::compare::compare_resuming_shards;
 use super::prove::prove_resuming_shards;
-use crate::cli::args::{self, Args, Command, Merge};
+use crate::cli::args::{self, Args, Command, MergeArgs};
 use crate::cli::exit::{Exit, Failure};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::shard::{self, CompletedShard, METADATA_FILE, MergedShards, describe_request_difference};
 
 /// Checks that the shards are complete and belong together, then resumes their command from their results.
-pub(crate) fn merge(args: &Args, options: &Merge, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(crate) fn run_merge_command(args: &Args, options: &MergeArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let parts = shard::find_completed_shards(&options.parts)?;
     let Some(first) = parts.first() else {
         let help = "pass the --out directories of `rollproof prove --shard K/N` or `rollproof compare --shard K/N`";
@@ -24,13 +24,15 @@ pub(crate) fn merge(args: &Args, options: &Merge, terminal: &mut Terminal) -> Re
             "error: no completed shard found in the given directories\n  help: {help}"
         )));
     };
-    if let Some(other) = parts.iter().find(|part| part.question != first.question || part.note.of != first.note.of) {
+    if let Some(other) =
+        parts.iter().find(|part| part.request_key != first.request_key || part.metadata.of != first.metadata.of)
+    {
         return Err(Failure::Input(mismatch_error(first, other)));
     }
     if let Some(missing) = missing_shards_error(&parts) {
         return Err(Failure::Input(missing));
     }
-    let mut words = first.note.words.clone();
+    let mut words = first.metadata.words.clone();
     words.extend(["--out".to_owned(), options.out.to_string_lossy().into_owned()]);
     words.extend(options.jobs.map(|jobs| format!("--jobs={jobs}")));
     match args::parse_args_ignoring_env(words).map(|stored| stored.command) {
@@ -45,25 +47,25 @@ pub(crate) fn merge(args: &Args, options: &Merge, terminal: &mut Terminal) -> Re
 /// If any shards are missing, an error message that lists them and gives the command to run the first missing shard.
 fn missing_shards_error(parts: &[CompletedShard]) -> Option<String> {
     let first = parts.first()?;
-    let there: BTreeSet<u32> = parts.iter().map(|part| part.note.part).collect();
+    let there: BTreeSet<u32> = parts.iter().map(|part| part.metadata.part).collect();
     let missing: Vec<String> =
-        (1..=first.note.of).filter(|part| !there.contains(part)).map(|part| part.to_string()).collect();
-    let shard = format!("{}/{}", missing.first()?, first.note.of);
+        (1..=first.metadata.of).filter(|part| !there.contains(part)).map(|part| part.to_string()).collect();
+    let shard = format!("{}/{}", missing.first()?, first.metadata.of);
     let out = first.folder.ancestors().nth(2).filter(|out| *out != Path::new("")).unwrap_or(Path::new("."));
     let more = ["--shard", &shard, "--out", &out.to_string_lossy()].map(str::to_owned);
     Some(format!(
         "error: missing shards (of {} in total): {}\n  help: run each missing shard, starting with `{}`",
-        first.note.of,
+        first.metadata.of,
         missing.join(", "),
-        escaped(&reproduce(&[first.note.words.as_slice(), &more].concat()))
+        escaped(&reproduce(&[first.metadata.words.as_slice(), &more].concat()))
     ))
 }
 
 /// The error message for two shards that do not belong together.
 fn mismatch_error(first: &CompletedShard, other: &CompletedShard) -> String {
-    let why = match first.question == other.question {
-        true => format!("the total shard counts differ ({} and {})", first.note.of, other.note.of),
-        false => describe_request_difference(&first.question, &other.question),
+    let why = match first.request_key == other.request_key {
+        true => format!("the total shard counts differ ({} and {})", first.metadata.of, other.metadata.of),
+        false => describe_request_difference(&first.request_key, &other.request_key),
     };
     format!(
         "error: cannot merge shards `{}` and `{}`: {why}\n  help: all shards must use the same scenario, options, \

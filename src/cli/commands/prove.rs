@@ -20,7 +20,7 @@ use rollproof::sim::MODEL_VERSION;
 use serde_json::json;
 
 use super::advise;
-use crate::cli::args::{Args, OutputFormat, Prove};
+use crate::cli::args::{Args, OutputFormat, ProveArgs};
 use crate::cli::exit::{Exit, Failure};
 use crate::cli::input::plan::{self, load_scenario};
 use crate::cli::output::progress::StageProgress;
@@ -40,14 +40,14 @@ const COUNTEREXAMPLE_FILE: &str = "counterexample.toml";
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Runs the proof, writes its directory and prints the result.
-pub(crate) fn prove(args: &Args, options: &Prove, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(crate) fn run_prove_command(args: &Args, options: &ProveArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     prove_resuming_shards(args, options, None, terminal)
 }
 
 /// Runs the proof, continuing from the merged shards in `merged_shards`, if any.
 pub(crate) fn prove_resuming_shards(
     args: &Args,
-    options: &Prove,
+    options: &ProveArgs,
     merged_shards: Option<MergedShards<StoredBatch>>,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
@@ -61,12 +61,13 @@ pub(crate) fn prove_resuming_shards(
     }
     baseline::check_baseline_usable(options, &plan, &ask)?;
     let question = proof_identity_json(&plan, &ask, search_mode_from_flags(options));
-    // A baseline lists all flaws, and shards exist to spread a full search.
+    // Disable screening with a sample of the faults: a baseline must list every failure, and shards are meant to split
+    // a full search.
     let is_full = options.full_search || options.baseline.is_some() || merged_shards.is_some();
     let screening = if is_full { FaultSampleScreening::Disabled } else { FaultSampleScreening::Allowed };
     let found = merged_shards.map(|merged_shards| merged_shards.into_results(&question, terminal)).transpose()?;
     let name = format!("prove-{}", &blake3::hash(question.as_bytes()).to_hex()[..8]);
-    let name = shard::folder_name(name, options.shard);
+    let name = shard::dir_name_with_shard_suffix(name, options.shard);
     let folder = OutputDir::create_for_proof_or_comparison(&options.out, &plan.name, &plan.hash, &name);
     let mut journal = FileJournal::open(folder.as_ref().map(OutputDir::path), &question, options.shard.is_some())?;
     result::warn_if_unwritable(terminal, journal.ensure_writes_succeeded());
@@ -117,13 +118,13 @@ pub(crate) fn prove_resuming_shards(
 /// Writes the result directory, and returns the command that replays its counterexample.
 fn write_result_dir(
     folder: &OutputDir,
-    plan: &Scenario,
+    scenario: &Scenario,
     request: &Ask,
-    options: &Prove,
+    options: &ProveArgs,
     proof: &Proof,
     terminal: &Terminal,
 ) -> Result<Vec<String>, Failure> {
-    folder.write("certificate.json", json::render(&CertificateFile::new(plan, request, proof)).as_bytes())?;
+    folder.write("certificate.json", json::render(&CertificateFile::new(scenario, request, proof)).as_bytes())?;
     let words = plan::scenario_args_to_reproduce(&options.plan, folder);
     let origin = Origin {
         path: &plan::scenario_path_for_reports(&options.plan, folder),
@@ -156,7 +157,7 @@ pub(crate) fn parse_invariant_names(names: &[String]) -> Result<Option<Vec<&'sta
     Ok((!laws.is_empty()).then_some(laws))
 }
 
-fn proof_request_from_flags(options: &Prove) -> Result<Ask, Failure> {
+fn proof_request_from_flags(options: &ProveArgs) -> Result<Ask, Failure> {
     let ask = Ask {
         faults: options.faults,
         kinds: parse_fault_kinds(&options.kinds)?,
@@ -173,7 +174,7 @@ fn proof_request_from_flags(options: &Prove) -> Result<Ask, Failure> {
     }
 }
 
-fn search_mode_from_flags(options: &Prove) -> Manner {
+fn search_mode_from_flags(options: &ProveArgs) -> Manner {
     Manner {
         reach: if options.all { Reach::Every } else { Reach::Classes },
         fail_fast: options.fail_fast,
@@ -182,10 +183,10 @@ fn search_mode_from_flags(options: &Prove) -> Manner {
 }
 
 /// Everything that the proof's result depends on, as one line of JSON.
-fn proof_identity_json(plan: &Scenario, request: &Ask, search_mode: Manner) -> String {
+fn proof_identity_json(scenario: &Scenario, request: &Ask, search_mode: Manner) -> String {
     let kinds: Vec<&str> = request.kinds.iter().map(|kind| kind.entry.name).collect();
     json!({
-        "scenario": plan.hash, "model": MODEL_VERSION, "program": env!("CARGO_PKG_VERSION"),
+        "scenario": scenario.hash, "model": MODEL_VERSION, "program": env!("CARGO_PKG_VERSION"),
         "faults": request.faults, "kinds": kinds, "laws": request.laws, "seeds": request.seeds, "bound": request.bound,
         "confidence": request.confidence, "static": request.statics,
         "faults_per_hour": request.faults_per_hour, "all": search_mode.reach == Reach::Every,
@@ -208,9 +209,9 @@ impl Drop for SetOnDrop<'_> {
     reason = "the time budget needs the wall clock; the report says what was not run when it expired"
 )]
 fn run_proof_search(
-    plan: &Scenario,
+    scenario: &Scenario,
     request: &Ask,
-    options: &Prove,
+    options: &ProveArgs,
     screening: FaultSampleScreening,
     terminal: &Terminal,
     journal: &mut FileJournal<StoredBatch>,
@@ -221,7 +222,7 @@ fn run_proof_search(
         let (what, done, of) = stages.progress_with_expected_total(what, done, of);
         progress.set_stage_progress(what, done, of);
     };
-    let journal = &mut RefutationNotifyingJournal { journal, told: &progress };
+    let journal = &mut RefutationNotifyingJournal { journal, progress_bar: &progress };
     let (begun, interrupt) = (Instant::now(), terminal.interrupt());
     let over = || !interrupt.is_set() && options.time_budget.is_some_and(|budget| begun.elapsed() >= budget);
     let jobs = options.jobs.unwrap_or_default() as usize;
@@ -236,14 +237,14 @@ fn run_proof_search(
         });
         let _watched = SetOnDrop(&done);
         let mut work = Work { jobs, progress: &told, stop: &stop, over: &over, journal };
-        plan.prove_with_exec_options(request, search_mode_from_flags(options), screening, &mut work).map_err(|error| {
-            match error {
+        scenario.prove_with_exec_options(request, search_mode_from_flags(options), screening, &mut work).map_err(
+            |error| match error {
                 SearchError::Failed(Failed::Stopped) => {
                     Failure::Interrupted("progress is saved; run the same command again to resume the proof".to_owned())
                 }
                 SearchError::Failed(_) | SearchError::Mistaken(_) => error.into(),
-            }
-        })
+            },
+        )
     })
 }
 
@@ -255,7 +256,7 @@ fn replay_command(folder: &OutputDir, proof: &Proof) -> Vec<String> {
 }
 
 /// The command that repeats this proof. `scenario_args` holds the arguments that select the scenario.
-fn prove_command(scenario_args: &[String], options: &Prove) -> Vec<String> {
+fn prove_command(scenario_args: &[String], options: &ProveArgs) -> Vec<String> {
     let mut words = vec!["rollproof".to_owned(), "prove".to_owned()];
     words.extend_from_slice(scenario_args);
     let mut option = |name: &str, value: String| words.extend([name.to_owned(), value]);

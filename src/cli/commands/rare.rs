@@ -5,20 +5,20 @@ use rollproof::prove::{NoJournal, Work};
 use rollproof::report::safe::escaped;
 use rollproof::report::{json, rare_text};
 
-use crate::cli::args::{Args, OutputFormat, Rare};
-use crate::cli::exit::{Exit, Failure, search_failure};
+use crate::cli::args::{Args, OutputFormat, RareArgs};
+use crate::cli::exit::{Exit, Failure, search_error_to_failure};
 use crate::cli::input::plan::load_scenario;
 use crate::cli::output::progress::StageProgress;
 use crate::cli::output::terminal::Terminal;
 
 /// Estimates the probability of the requested failure and prints the result.
-pub(crate) fn estimate_rare_failure(args: &Args, options: &Rare, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(crate) fn estimate_rare_failure(args: &Args, options: &RareArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let plan = load_scenario(&options.plan, terminal)?;
     if !plan.warnings.is_empty() {
         terminal.print_note(&format!("{:#}", plan.warnings));
     }
     if let Some(gap) = plan.gaps.iter().find(|gap| !gap.accepted) {
-        return Err(Failure::Undecided(format!(
+        return Err(Failure::Inconclusive(format!(
             "part of the input is not simulated: {}; fix it, or ignore it with --accept {}",
             gap.message, gap.id
         )));
@@ -42,14 +42,14 @@ pub(crate) fn estimate_rare_failure(args: &Args, options: &Rare, terminal: &mut 
              {help}"
         )));
     }
-    let Rare { effort, replicates, confidence, bound, .. } = *options;
+    let RareArgs { effort, replicates, confidence, bound, .. } = *options;
     let ask = RareAsk { distance, effort, replicates, confidence, bound };
     let progress = StageProgress::new(terminal.shows_progress());
     let told = |what: &str, done, of| progress.set_stage_progress(what, done, of);
     let stop = terminal.interrupt().flag();
     let jobs = options.jobs.unwrap_or_default() as usize;
     let mut work = Work { jobs, progress: &told, stop, over: &|| false, journal: &mut NoJournal };
-    let estimated = estimate(&plan, &ask, &mut work).map_err(search_failure)?;
+    let estimated = estimate(&plan, &ask, &mut work).map_err(search_error_to_failure)?;
     drop(progress);
     match args.output {
         OutputFormat::Json => terminal.print(&json::render(&estimated))?,

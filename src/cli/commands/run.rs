@@ -10,7 +10,7 @@ use rollproof::world::cluster::begin::NeverHealthy;
 use rollproof::{scenario, sim};
 
 use super::advise;
-use crate::cli::args::{Args, Run};
+use crate::cli::args::{Args, RunArgs};
 use crate::cli::exit::{Exit, Failure};
 use crate::cli::input::plan::{self, load_scenario};
 use crate::cli::output::progress::RunSpinner;
@@ -23,7 +23,11 @@ use crate::cli::storage::index;
 const MAX_TRACED_PODS: u64 = 500_000;
 
 /// Simulates one seed, writes the result directory and prints the result.
-pub(crate) fn run(args: &Args, run: &Run, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(crate) fn simulate_and_report_one_seed(
+    args: &Args,
+    run: &RunArgs,
+    terminal: &mut Terminal,
+) -> Result<Exit, Failure> {
     let plan = load_scenario(&run.plan, terminal)?;
     if !plan.warnings.is_empty() {
         terminal.print_note(&format!("{:#}", plan.warnings));
@@ -53,8 +57,9 @@ pub(crate) fn run(args: &Args, run: &Run, terminal: &mut Terminal) -> Result<Exi
     let report = |seconds: f64| progress.set_simulated_time(seconds);
     let stage = |what: &str, done, of| progress.set_stage(what, done, of);
     let watch = sim::Watch { trace, progress: Some(&report), stop: Some(terminal.interrupt().flag()) };
-    let mut finished =
-        plan.run_with_observers(run.seed, watch, &stage).map_err(|error| run_failure(&error, run.seed))?;
+    let mut finished = plan
+        .run_with_observers(run.seed, watch, &stage)
+        .map_err(|error| single_run_error_to_failure(&error, run.seed))?;
     if finished.outcome.verdict == Verdict::Refuted {
         finished.outcome.next_command = advise::suggested_advise_command_line(&run.plan);
         finished.outcome.next =
@@ -73,7 +78,7 @@ pub(crate) fn run(args: &Args, run: &Run, terminal: &mut Terminal) -> Result<Exi
     }
     let style = Style { color: terminal.uses_color(), command };
     let page = |on: &Terminal| {
-        text::render_for(&finished.outcome, finished.trace.as_ref(), &style, on.report_layout_for_width())
+        text::render_for(&finished.outcome, finished.trace.as_ref(), &style, on.window_width_report_layout())
     };
     result::print_result(args, terminal, &finished.outcome, page, written.map(drop))?;
     Ok(finished.outcome.verdict.into())
@@ -81,24 +86,24 @@ pub(crate) fn run(args: &Args, run: &Run, terminal: &mut Terminal) -> Result<Exi
 
 /// Writes the result directory, including the `--write` formats, and returns the command that repeats the run.
 fn write_result_dir(
-    run: &Run,
-    plan: &Scenario,
+    run: &RunArgs,
+    scenario: &Scenario,
     finished: &sim::Finished,
     terminal: &Terminal,
 ) -> Result<Vec<String>, Failure> {
-    let folder = OutputDir::create_for_run(&run.out, &plan.name, &plan.hash, run.seed)?;
+    let folder = OutputDir::create_for_run(&run.out, &scenario.name, &scenario.hash, run.seed)?;
     let words = plan::scenario_args_to_reproduce(&run.plan, &folder);
     let command = run_command(&words, run.seed);
     let origin = Origin { path: &plan::scenario_path_for_reports(&run.plan, &folder), command: &reproduce(&command) };
     write_extra_formats(&folder, &run.write, Found::Run(&finished.outcome, finished.trace.as_ref()), origin)?;
-    write_reports(&folder, finished, &scenario::document(plan))?;
+    write_reports(&folder, finished, &scenario::document(scenario))?;
     index::update_results_index(&run.out)?;
     terminal.print_note(&format!("written: {}", escape_for_terminal(&folder.path().to_string_lossy())));
     Ok(command)
 }
 
 /// Converts a simulation error. A cluster that never became healthy is an input error; a failed self-check is a bug.
-pub(crate) fn run_failure(error: &sim::InternalError, seed: u64) -> Failure {
+pub(crate) fn single_run_error_to_failure(error: &sim::InternalError, seed: u64) -> Failure {
     match error {
         sim::InternalError::NeverHealthy(_) => {
             let why = error.to_string();

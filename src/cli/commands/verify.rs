@@ -9,15 +9,15 @@ use rollproof::scenario::Own;
 use rollproof::{CertificateFile, MODEL_VERSION, Verification};
 use serde_json::json;
 
-use crate::cli::args::{Args, OutputFormat, Verify};
-use crate::cli::exit::{Exit, Failure, search_failure};
+use crate::cli::args::{Args, OutputFormat, VerifyArgs};
+use crate::cli::exit::{Exit, Failure, search_error_to_failure};
 use crate::cli::output::progress::StageProgress;
 use crate::cli::output::stages::ProofProgressTotals;
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::read_text;
 
 /// Verifies the certificate and prints the result.
-pub(crate) fn verify(args: &Args, options: &Verify, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(crate) fn run_verify_command(args: &Args, options: &VerifyArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let name = options.certificate.to_string_lossy().into_owned();
     let unusable = |why: String| {
         let help = "pass a certificate.json written by `rollproof prove` with this version of rollproof";
@@ -34,7 +34,8 @@ pub(crate) fn verify(args: &Args, options: &Verify, terminal: &mut Terminal) -> 
     };
     let (jobs, stop) = (options.jobs.unwrap_or_default() as usize, terminal.interrupt().flag());
     let work = Work { jobs, progress: &shown, stop, over: &|| false, journal: &mut NoJournal };
-    let checked = file.verify_with_exec_options(&plan, &ask, options.every as usize, &work).map_err(search_failure)?;
+    let checked =
+        file.verify_with_exec_options(&plan, &ask, options.every as usize, &work).map_err(search_error_to_failure)?;
     drop(progress);
     let certificate = &file.certificate;
     match args.output {
@@ -48,7 +49,7 @@ pub(crate) fn verify(args: &Args, options: &Verify, terminal: &mut Terminal) -> 
         }
         OutputFormat::Text => terminal.print_line(&verification_summary(certificate, &plan.name, &checked))?,
     }
-    Ok(if checked.is_valid() { Exit::Holds } else { Exit::Refuted })
+    Ok(if checked.is_valid() { Exit::Success } else { Exit::CheckFailed })
 }
 
 fn verification_summary(certificate: &Certificate, scenario: &str, checked: &Verification) -> String {

@@ -1,9 +1,9 @@
-//! Resolves an argument that names labs: built-in ones by number, or a teacher's by the path of their folder.
+//! Resolves an argument that names lab exercises: built-in labs by number, or a teacher's own labs by folder path.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use rollproof::base::ColdSort;
+use rollproof::base::DynSort;
 use rollproof::lab::{
     self, FileSet, LabDefinition, SETTINGS_FILE, SOLUTION_FOLDER, START_FOLDER, TASK_FILE, builtin, review,
 };
@@ -12,17 +12,16 @@ use rollproof::report::safe::escaped;
 use crate::cli::exit::Failure;
 use crate::cli::storage::files::read_text;
 
-/// The largest file of a lab, in bytes. The built-in labs need about 3 KiB.
+/// Maximum size of one file of a lab exercise, in bytes. The built-in labs need about 3 KiB.
 const MAX_FILE_BYTES: u64 = 128 << 10;
 
-const FORMAT_HELP: &str = "`rollproof guide writing-labs` describes a lab folder";
+const LAB_FOLDER_FORMAT_HELP: &str = "`rollproof guide writing-labs` describes a lab folder";
 
 /// An input error about a path. `message` continues the sentence that the path begins.
 pub(crate) fn path_error(path: &Path, message: &str, help: &str) -> Failure {
     Failure::Input(format!("error: `{}` {message}\n  help: {help}", escaped(&path.to_string_lossy())))
 }
 
-/// Looks up a built-in lab by its number.
 pub(crate) fn builtin_lab_by_number(number: usize) -> Result<&'static LabDefinition, Failure> {
     builtin::find_lab_by_number(number).ok_or_else(|| {
         Failure::Input(format!("error: there is no lab {number}\n  help: run `rollproof lab` to list the labs"))
@@ -42,15 +41,15 @@ pub(crate) fn labs_named_by(argument: &Path) -> Result<Vec<LabDefinition>, Failu
     }
     if argument.ends_with(SETTINGS_FILE) {
         let folder = argument.parent().filter(|parent| *parent != Path::new("")).unwrap_or(Path::new("."));
-        return Ok(vec![load(folder)?]);
+        return Ok(vec![load_lab_folder(folder)?]);
     }
     if is_lab_folder(argument) {
-        return Ok(vec![load(argument)?]);
+        return Ok(vec![load_lab_folder(argument)?]);
     }
     let inside = if argument.is_dir() { sorted_visible_paths(argument)? } else { Vec::new() };
-    let labs = all_or_errors(inside.iter().filter(|path| is_lab_folder(path)).map(|path| load(path)))?;
+    let labs = all_or_errors(inside.iter().filter(|path| is_lab_folder(path)).map(|path| load_lab_folder(path)))?;
     if labs.is_empty() {
-        let help = format!("`rollproof lab` lists the numbers, and\n        {FORMAT_HELP}");
+        let help = format!("`rollproof lab` lists the numbers, and\n        {LAB_FOLDER_FORMAT_HELP}");
         return Err(path_error(
             argument,
             &format!("is neither a lab number nor a folder with a {SETTINGS_FILE}"),
@@ -81,22 +80,22 @@ pub(crate) fn is_lab_folder(path: &Path) -> bool {
 }
 
 /// Reads and validates a lab folder, including its starting scenario.
-pub(crate) fn load(folder: &Path) -> Result<LabDefinition, Failure> {
+pub(crate) fn load_lab_folder(folder: &Path) -> Result<LabDefinition, Failure> {
     let mut names = vec![SETTINGS_FILE.to_owned()];
     names.extend(folder.join(TASK_FILE).exists().then(|| TASK_FILE.to_owned()));
     for subfolder in [START_FOLDER, SOLUTION_FOLDER].into_iter().filter(|name| folder.join(name).exists()) {
-        // `rollproof run` leaves an `output` directory where an author tries the files.
+        // Skip the `output` directory that `rollproof run` creates when a lab's author tests the lab's files.
         let files = sorted_visible_paths(&folder.join(subfolder))?.into_iter().filter(|path| !path.ends_with("output"));
         names.extend(files.map(|path| format!("{subfolder}/{}", file_name(&path))));
     }
-    let texts = all_or_errors(names.iter().map(|name| read_file(&folder.join(name), FORMAT_HELP)))?;
+    let texts = all_or_errors(names.iter().map(|name| read_file(&folder.join(name), LAB_FOLDER_FORMAT_HELP)))?;
     let files: FileSet = names.into_iter().zip(texts).collect();
     let lab = lab::parse_folder(folder.to_string_lossy().trim_end_matches('/'), &files).map_err(Failure::Input)?;
     if let Some(errors) = review::starting_file_errors(&lab, folder) {
         return Err(Failure::Input(errors));
     }
-    let absolute =
-        fs::canonicalize(folder).map_err(|error| cannot_read_failure(folder, &error.to_string(), FORMAT_HELP))?;
+    let absolute = fs::canonicalize(folder)
+        .map_err(|error| cannot_read_failure(folder, &error.to_string(), LAB_FOLDER_FORMAT_HELP))?;
     Ok(LabDefinition { folder: Some(absolute), ..lab })
 }
 
@@ -131,7 +130,7 @@ pub(crate) fn sorted_visible_paths(dir: &Path) -> Result<Vec<PathBuf>, Failure> 
     let mut paths: Vec<PathBuf> =
         listed.map_err(|error| cannot_read_failure(dir, &error.to_string(), "pass a directory that you may read"))?;
     paths.retain(|path| !file_name(path).starts_with('.'));
-    paths.cold_sort_by(|a, b| a.cmp(b));
+    paths.dyn_sort_by(|a, b| a.cmp(b));
     Ok(paths)
 }
 
@@ -140,7 +139,7 @@ pub(crate) fn file_name(path: &Path) -> String {
     path.file_name().unwrap_or_default().to_string_lossy().into_owned()
 }
 
-/// Collects all values, or else all input errors as one.
+/// Collects all values, or combines all input errors into one failure.
 pub(crate) fn all_or_errors<T>(results: impl Iterator<Item = Result<T, Failure>>) -> Result<Vec<T>, Failure> {
     let (mut values, mut errors) = (Vec::new(), Vec::new());
     for result in results {

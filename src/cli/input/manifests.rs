@@ -26,7 +26,8 @@ pub(crate) fn read_manifest_files(input: &Input, mut stdin: &[u8], terminal: &Te
     if let Some(context) = &input.context {
         terminal.print_note(&format!("reading the cluster of context `{}` with kubectl", escaped(context)));
     }
-    let files = input.read(&mut stdin, terminal.interrupt().flag()).map_err(|error| to_failure(&error, terminal))?;
+    let files =
+        input.read(&mut stdin, terminal.interrupt().flag()).map_err(|error| manifest_read_failure(&error, terminal))?;
     if let Some(role) = files.cluster_role() {
         let role: Vec<_> = role.lines().map(escaped).collect();
         terminal.print_note(&format!(
@@ -37,8 +38,9 @@ pub(crate) fn read_manifest_files(input: &Input, mut stdin: &[u8], terminal: &Te
     Ok(files)
 }
 
-/// Converts a read error. Ctrl-C also kills kubectl, kustomize and helm, which is reported as an interruption.
-pub(crate) fn to_failure(error: &Unusable, terminal: &Terminal) -> Failure {
+/// Converts an error from reading manifests into a command failure. Ctrl-C also kills kubectl, kustomize and helm, so
+/// an error after Ctrl-C is reported as an interruption.
+pub(crate) fn manifest_read_failure(error: &Unusable, terminal: &Terminal) -> Failure {
     match terminal.interrupt().is_set() {
         true => Failure::Interrupted("stopped while reading the input".to_owned()),
         false => Failure::Input(error.to_string()),

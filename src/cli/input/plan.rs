@@ -11,7 +11,7 @@ use rollproof::report::safe::escaped;
 use rollproof::scenario::shipped::{self, Shipped};
 use rollproof::scenario::{self, RunbookFile, Scenario};
 use rollproof::strategy::catalog;
-use rollproof::strategy::runbook::RUNBOOK;
+use rollproof::strategy::runbook::RUNBOOK_STRATEGY;
 
 use super::manifests;
 use super::stdin;
@@ -20,8 +20,8 @@ use crate::cli::exit::{Failure, unknown_name_error};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::OutputDir;
 
-/// The most warnings of an import that are printed before a verdict.
-const WARNINGS_MAX: usize = 5;
+/// Maximum number of manifest import warnings that are printed before a verdict.
+const MAX_PRINTED_IMPORT_WARNINGS: usize = 5;
 
 /// The input that the SCENARIO argument refers to.
 #[derive(Debug)]
@@ -29,7 +29,7 @@ pub(crate) enum ScenarioSource {
     /// A scenario file.
     File(PathBuf),
     /// A built-in scenario.
-    Shipped(&'static Shipped),
+    BuiltIn(&'static Shipped),
     /// A scenario from standard input, buffered because it can be read only once.
     Stdin(Vec<u8>),
     /// Kubernetes manifests and the scenario imported from them.
@@ -45,32 +45,34 @@ pub(crate) struct ImportedManifests {
 }
 
 /// Loads the scenario and applies the command-line overrides.
-pub(crate) fn load_scenario(plan: &ScenarioArgs, terminal: &Terminal) -> Result<Scenario, Failure> {
-    ScenarioSource::resolve(plan, terminal)?.scenario(plan)
+pub(crate) fn load_scenario(scenario_args: &ScenarioArgs, terminal: &Terminal) -> Result<Scenario, Failure> {
+    ScenarioSource::resolve(scenario_args, terminal)?.scenario(scenario_args)
 }
 
 /// The positional arguments. There may be none with `--context`.
-fn input_paths(plan: &ScenarioArgs) -> impl Iterator<Item = &PathBuf> {
-    plan.scenario.iter().chain(&plan.more)
+fn input_paths(scenario_args: &ScenarioArgs) -> impl Iterator<Item = &PathBuf> {
+    scenario_args.scenario.iter().chain(&scenario_args.more)
 }
 
-/// Whether an argument is `-`. A file of this name is `./-`.
-fn is_stdin(plan: &ScenarioArgs) -> bool {
-    input_paths(plan).any(|path| path == Path::new("-"))
+/// Whether any input argument is `-` (standard input). A file with that name must be given as `./-`.
+fn reads_from_stdin(scenario_args: &ScenarioArgs) -> bool {
+    input_paths(scenario_args).any(|path| path == Path::new("-"))
 }
 
 /// Whether the only argument is a scenario file or a scenario name, as opposed to manifests or standard input.
-pub(crate) fn input_is_scenario(plan: &ScenarioArgs) -> bool {
+pub(crate) fn input_is_scenario(scenario_args: &ScenarioArgs) -> bool {
     let is_scenario = |path: &PathBuf| match path.try_exists() {
         Ok(true) => !path.is_dir() && !file_contains_manifests(path),
         Ok(false) | Err(_) => path.to_str().and_then(ScenarioSource::by_name).is_some(),
     };
-    plan.more.is_empty() && !is_stdin(plan) && plan.scenario.as_ref().is_some_and(is_scenario)
+    scenario_args.more.is_empty()
+        && !reads_from_stdin(scenario_args)
+        && scenario_args.scenario.as_ref().is_some_and(is_scenario)
 }
 
 /// Refuses `--context`, `--render` and `--facts` for a scenario, which would ignore them.
-fn reject_manifest_only_options(plan: &ScenarioArgs) -> Result<(), Failure> {
-    let Some(option) = manifests::sources_as_cli_args(&plan.sources).into_iter().next() else { return Ok(()) };
+fn reject_manifest_only_options(scenario_args: &ScenarioArgs) -> Result<(), Failure> {
+    let Some(option) = manifests::sources_as_cli_args(&scenario_args.sources).into_iter().next() else { return Ok(()) };
     Err(Failure::Input(format!(
         "error: {option} applies to Kubernetes manifests, but the input is a scenario\n  help: omit either {option} or \
          the scenario"
@@ -80,20 +82,20 @@ fn reject_manifest_only_options(plan: &ScenarioArgs) -> Result<(), Failure> {
 impl ScenarioSource {
     /// Resolves the SCENARIO argument. An existing path takes precedence over a scenario name. Anything else is treated
     /// as a file, so that reading it reports the error.
-    pub(crate) fn resolve(plan: &ScenarioArgs, terminal: &Terminal) -> Result<ScenarioSource, Failure> {
-        if is_stdin(plan) {
+    pub(crate) fn resolve(scenario_args: &ScenarioArgs, terminal: &Terminal) -> Result<ScenarioSource, Failure> {
+        if reads_from_stdin(scenario_args) {
             let bytes = stdin::read_stdin(terminal)?;
-            let manifests = !plan.more.is_empty() || is_manifests(&bytes);
+            let manifests = !scenario_args.more.is_empty() || is_manifests(&bytes);
             return match manifests {
-                true => ScenarioSource::import_manifests(plan, &bytes, terminal),
-                false => reject_manifest_only_options(plan).map(|()| ScenarioSource::Stdin(bytes)),
+                true => ScenarioSource::import_manifests(scenario_args, &bytes, terminal),
+                false => reject_manifest_only_options(scenario_args).map(|()| ScenarioSource::Stdin(bytes)),
             };
         }
-        if input_is_scenario(plan) {
-            reject_manifest_only_options(plan)?;
+        if input_is_scenario(scenario_args) {
+            reject_manifest_only_options(scenario_args)?;
         }
-        let Some(path) = plan.scenario.as_ref().filter(|_| !input_is_manifests(plan)) else {
-            return ScenarioSource::import_manifests(plan, &[], terminal);
+        let Some(path) = scenario_args.scenario.as_ref().filter(|_| !input_is_manifests(scenario_args)) else {
+            return ScenarioSource::import_manifests(scenario_args, &[], terminal);
         };
         let there = path.symlink_metadata().is_ok();
         let named = if there { None } else { path.to_str().and_then(ScenarioSource::by_name) };
@@ -101,24 +103,30 @@ impl ScenarioSource {
     }
 
     /// Imports the manifests as a scenario, and prints warnings and a summary on stderr.
-    fn import_manifests(plan: &ScenarioArgs, stdin: &[u8], terminal: &Terminal) -> Result<ScenarioSource, Failure> {
-        let options = Options { to: plan.to.clone(), ..Options::default() };
-        let with_hint =
-            |failure: Failure| match (failure, plan.scenario.as_deref().and_then(path_of_same_named_builtin)) {
-                (Failure::Input(text), Some(file)) => Failure::Input(format!("{text}\n  help: did you mean `{file}`?")),
-                (failure, _) => failure,
-            };
-        let input = manifests::manifest_input(input_paths(plan).cloned().collect(), &plan.sources);
+    fn import_manifests(
+        scenario_args: &ScenarioArgs,
+        stdin: &[u8],
+        terminal: &Terminal,
+    ) -> Result<ScenarioSource, Failure> {
+        let options = Options { to: scenario_args.to.clone(), ..Options::default() };
+        let with_hint = |failure: Failure| match (
+            failure,
+            scenario_args.scenario.as_deref().and_then(path_of_same_named_builtin),
+        ) {
+            (Failure::Input(text), Some(file)) => Failure::Input(format!("{text}\n  help: did you mean `{file}`?")),
+            (failure, _) => failure,
+        };
+        let input = manifests::manifest_input(input_paths(scenario_args).cloned().collect(), &scenario_args.sources);
         let files = manifests::read_manifest_files(&input, stdin, terminal).map_err(with_hint)?;
         let imported = import(&files, &options).map_err(|error| with_hint(Failure::Input(error.to_string())))?;
         let mut words = vec!["rollproof".to_owned(), "import".to_owned()];
-        words.extend(input_selection_cli_args(plan));
-        words.extend(plan.to.iter().flat_map(|to| ["--to".to_owned(), to.clone()]));
+        words.extend(input_selection_cli_args(scenario_args));
+        words.extend(scenario_args.to.iter().flat_map(|to| ["--to".to_owned(), to.clone()]));
         let command = reproduce(&words);
         let warnings = imported.warnings().filter(|warning| warning.code != rollproof::import::code::NOT_LISTED);
         let (line, warnings) = (imported.line(), warnings.collect::<Vec<_>>());
-        warnings.iter().take(WARNINGS_MAX).for_each(|warning| terminal.print_note(&warning.to_string()));
-        let more = match warnings.len().saturating_sub(WARNINGS_MAX) {
+        warnings.iter().take(MAX_PRINTED_IMPORT_WARNINGS).for_each(|warning| terminal.print_note(&warning.to_string()));
+        let more = match warnings.len().saturating_sub(MAX_PRINTED_IMPORT_WARNINGS) {
             0 => String::new(),
             count => format!("{} and ", counted(count as u64, "more warning")),
         };
@@ -134,46 +142,48 @@ impl ScenarioSource {
         let name = shipped.map_or(name, |one| one.name);
         let inside = Path::new(name).components().all(|part| matches!(part, Component::Normal(_)));
         let here = PathBuf::from(format!("scenarios/{name}.toml"));
-        if inside && here.is_file() { Some(ScenarioSource::File(here)) } else { shipped.map(ScenarioSource::Shipped) }
+        if inside && here.is_file() { Some(ScenarioSource::File(here)) } else { shipped.map(ScenarioSource::BuiltIn) }
     }
 
     /// The input, if it is Kubernetes manifests.
     pub(crate) fn as_manifests(&self) -> Option<&ImportedManifests> {
         match self {
             ScenarioSource::Manifests(manifests) => Some(manifests),
-            ScenarioSource::File(_) | ScenarioSource::Shipped(_) | ScenarioSource::Stdin(_) => None,
+            ScenarioSource::File(_) | ScenarioSource::BuiltIn(_) | ScenarioSource::Stdin(_) => None,
         }
     }
 
-    /// Parses the scenario and applies the command-line options in `plan`.
-    pub(crate) fn scenario(&self, plan: &ScenarioArgs) -> Result<Scenario, Failure> {
-        if let Some(name) = &plan.strategy {
+    /// Parses the scenario and applies the command-line options in `scenario_args`.
+    pub(crate) fn scenario(&self, scenario_args: &ScenarioArgs) -> Result<Scenario, Failure> {
+        if let Some(name) = &scenario_args.strategy {
             check_strategy_name(name)?;
         }
-        let runbook = super::runbook::read_at_most_one(&plan.runbook)?;
-        let strategy = runbook.as_ref().map(|_| RUNBOOK.entry.name).or(plan.strategy.as_deref());
-        let mut overrides = plan.overrides.clone();
+        let runbook = super::runbook::read_at_most_one_runbook(&scenario_args.runbook)?;
+        let strategy = runbook.as_ref().map(|_| RUNBOOK_STRATEGY.entry.name).or(scenario_args.strategy.as_deref());
+        let mut overrides = scenario_args.overrides.clone();
         overrides.extend(runbook.iter().flat_map(RunbookFile::to_set_arguments));
-        if let (Some(to), false) = (&plan.to, matches!(self, ScenarioSource::Manifests(_))) {
+        if let (Some(to), false) = (&scenario_args.to, matches!(self, ScenarioSource::Manifests(_))) {
             overrides.insert(0, target_version_override(to)?);
         }
-        overrides.extend(plan.strict.then(|| "strict=true".to_owned()));
+        overrides.extend(scenario_args.strict.then(|| "strict=true".to_owned()));
         let read = |overrides: &[String]| {
             let read = match self {
                 ScenarioSource::Manifests(it) => Scenario::from_import(&it.imported, overrides, strategy),
                 ScenarioSource::File(path) => scenario::load(path, overrides, strategy),
-                ScenarioSource::Shipped(one) => {
+                ScenarioSource::BuiltIn(one) => {
                     scenario::parse(&format!("{}.toml", one.name), one.text, overrides, strategy)
                 }
                 ScenarioSource::Stdin(bytes) => scenario::parse_bytes("<stdin>", bytes, overrides, strategy),
             };
-            read.and_then(|scenario| scenario.accepting(&plan.accept)).map_err(|refused| Failure::Refused {
-                text: format!("{refused:#}{}", self.missing_file_help()),
-                problems: refused.records(),
+            read.and_then(|scenario| scenario.accepting(&scenario_args.accept)).map_err(|refused| {
+                Failure::InvalidScenario {
+                    text: format!("{refused:#}{}", self.missing_file_help()),
+                    problems: refused.records(),
+                }
             })
         };
         let scenario = read(&overrides)?;
-        match plan.load {
+        match scenario_args.load {
             Some(times) => read(&[overrides, scenario::more_load(&scenario, times)].concat()),
             None => Ok(scenario),
         }
@@ -212,20 +222,22 @@ fn target_version_override(to: &str) -> Result<String, Failure> {
 }
 
 /// Whether the input is manifests: a live cluster, a directory, several files, or one file that contains manifests.
-fn input_is_manifests(plan: &ScenarioArgs) -> bool {
+fn input_is_manifests(scenario_args: &ScenarioArgs) -> bool {
     let is_manifests = |path: &PathBuf| path.is_dir() || file_contains_manifests(path);
-    plan.sources.context.is_some() || !plan.more.is_empty() || input_paths(plan).any(is_manifests)
+    scenario_args.sources.context.is_some()
+        || !scenario_args.more.is_empty()
+        || input_paths(scenario_args).any(is_manifests)
 }
 
 /// Whether `path` is a file of Kubernetes manifests, judged by its extension or else by its first 64 KiB.
 fn file_contains_manifests(path: &Path) -> bool {
-    const BEGIN: u64 = 64 << 10;
+    const CONTENT_SNIFF_BYTES: u64 = 64 << 10;
     match path.extension().map(|ending| ending.to_string_lossy().to_lowercase()).as_deref() {
         Some("toml") => false,
         Some("yaml" | "yml" | "json") => path.is_file(),
         Some(_) | None if path.is_file() => {
             let mut begin = Vec::new();
-            let read = File::open(path).and_then(|file| file.take(BEGIN).read_to_end(&mut begin));
+            let read = File::open(path).and_then(|file| file.take(CONTENT_SNIFF_BYTES).read_to_end(&mut begin));
             read.is_ok() && is_manifests(&begin)
         }
         Some(_) | None => false,
@@ -236,46 +248,48 @@ fn file_contains_manifests(path: &Path) -> bool {
 pub(crate) const SAVED_SCENARIO_FILE: &str = "scenario.toml";
 
 /// The arguments that select this scenario in another command. Standard input is replaced by its copy in `folder`.
-pub(crate) fn scenario_args_to_reproduce(plan: &ScenarioArgs, folder: &OutputDir) -> Vec<String> {
-    if is_stdin(plan) {
+pub(crate) fn scenario_args_to_reproduce(scenario_args: &ScenarioArgs, folder: &OutputDir) -> Vec<String> {
+    if reads_from_stdin(scenario_args) {
         return vec![folder.path().join(SAVED_SCENARIO_FILE).to_string_lossy().into_owned()];
     }
-    input_and_override_args(plan)
+    input_and_override_args(scenario_args)
 }
 
 /// The file that reports name as the source of the result. For standard input or a live cluster, it is the saved
 /// scenario.
-pub(crate) fn scenario_path_for_reports(plan: &ScenarioArgs, folder: &OutputDir) -> String {
-    let named = plan.scenario.clone().filter(|_| !is_stdin(plan));
+pub(crate) fn scenario_path_for_reports(scenario_args: &ScenarioArgs, folder: &OutputDir) -> String {
+    let named = scenario_args.scenario.clone().filter(|_| !reads_from_stdin(scenario_args));
     named.unwrap_or_else(|| folder.path().join(SAVED_SCENARIO_FILE)).to_string_lossy().into_owned()
 }
 
 /// The arguments and options that select the input.
-fn input_selection_cli_args(plan: &ScenarioArgs) -> Vec<String> {
-    input_paths(plan)
+fn input_selection_cli_args(scenario_args: &ScenarioArgs) -> Vec<String> {
+    input_paths(scenario_args)
         .map(|path| path.to_string_lossy().into_owned())
-        .chain(manifests::sources_as_cli_args(&plan.sources))
+        .chain(manifests::sources_as_cli_args(&scenario_args.sources))
         .collect()
 }
 
 /// Reconstructs the arguments that select the input and override its settings.
-pub(crate) fn input_and_override_args(plan: &ScenarioArgs) -> Vec<String> {
-    let mut words = input_selection_cli_args(plan);
-    if let Some(to) = &plan.to {
+pub(crate) fn input_and_override_args(scenario_args: &ScenarioArgs) -> Vec<String> {
+    let mut words = input_selection_cli_args(scenario_args);
+    if let Some(to) = &scenario_args.to {
         words.extend(["--to".to_owned(), to.clone()]);
     }
-    for setting in &plan.overrides {
+    for setting in &scenario_args.overrides {
         words.extend(["--set".to_owned(), setting.clone()]);
     }
-    if let Some(strategy) = &plan.strategy {
+    if let Some(strategy) = &scenario_args.strategy {
         words.extend(["--strategy".to_owned(), strategy.clone()]);
     }
-    words.extend(plan.runbook.iter().flat_map(|path| ["--runbook".to_owned(), path.to_string_lossy().into_owned()]));
-    if let Some(times) = plan.load {
+    words.extend(
+        scenario_args.runbook.iter().flat_map(|path| ["--runbook".to_owned(), path.to_string_lossy().into_owned()]),
+    );
+    if let Some(times) = scenario_args.load {
         words.extend(["--load".to_owned(), times.to_string()]);
     }
-    words.extend(plan.accept.iter().flat_map(|id| ["--accept".to_owned(), id.clone()]));
-    words.extend(plan.strict.then(|| "--strict".to_owned()));
+    words.extend(scenario_args.accept.iter().flat_map(|id| ["--accept".to_owned(), id.clone()]));
+    words.extend(scenario_args.strict.then(|| "--strict".to_owned()));
     words
 }
 

@@ -19,14 +19,15 @@ pub(crate) fn read_file_or_builtin(path: &Path) -> Result<RunbookFile, Failure> 
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     match sources.read(path, &problems) {
         Some(id) => Ok(RunbookFile { name: path.to_string_lossy().into_owned(), text: sources.text(id).to_owned() }),
-        None => {
-            Err(Failure::Refused { text: render_wrapped(&sources, &problems), problems: records(&sources, &problems) })
-        }
+        None => Err(Failure::InvalidScenario {
+            text: render_wrapped(&sources, &problems),
+            problems: records(&sources, &problems),
+        }),
     }
 }
 
-/// The runbook of a command that takes at most one.
-pub(crate) fn read_at_most_one(paths: &[std::path::PathBuf]) -> Result<Option<RunbookFile>, Failure> {
+/// Reads the runbook that `--runbook` names, if any. Fails if the option was given more than once.
+pub(crate) fn read_at_most_one_runbook(paths: &[std::path::PathBuf]) -> Result<Option<RunbookFile>, Failure> {
     match paths {
         [] => Ok(None),
         [path] => read_file_or_builtin(path).map(Some),

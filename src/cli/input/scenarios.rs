@@ -28,7 +28,7 @@ pub(crate) fn list_entries(columns: usize) -> Vec<ListEntry> {
             "{name}: run one of these scenarios with `rollproof run {name}NAME`\n\n{}",
             format_entries(inside, columns)
         );
-        ListEntry { name, about, manual }
+        ListEntry { name, summary: about, manual_text: manual }
     }));
     things
 }
@@ -63,7 +63,7 @@ pub(crate) fn find_scenario_entry(name: &str, columns: usize) -> Option<ListEntr
         ScenarioSource::File(path) => {
             (fs::read_to_string(&path).ok()?, path.to_string_lossy().into_owned(), String::new())
         }
-        ScenarioSource::Shipped(one) => {
+        ScenarioSource::BuiltIn(one) => {
             // Put each command on its own line, so that it is easy to copy.
             let name = one.name;
             let way = format!("\nRun it:        rollproof run {name}\nSave a copy:   rollproof init --from {name}\n");
@@ -72,11 +72,11 @@ pub(crate) fn find_scenario_entry(name: &str, columns: usize) -> Option<ListEntr
         ScenarioSource::Stdin(_) | ScenarioSource::Manifests(_) => return None,
     };
     let about = escaped(&shipped::about(&text)?).into_owned();
-    // Fall back to the summary if the file has no leading comment.
+    // If the scenario file has no leading comment, show its one-line summary instead.
     let said =
         Some(leading_comment(&text, columns)).filter(|said| !said.is_empty()).unwrap_or_else(|| format!("{about}\n"));
     let manual = format!("{}\n\n{said}{way}", escaped(&head));
-    Some(ListEntry { name: escaped(name).into_owned(), about, manual })
+    Some(ListEntry { name: escaped(name).into_owned(), summary: about, manual_text: manual })
 }
 
 /// Wraps a scenario file's leading comment to `columns`. Paragraphs, list items and `Expected:` each start a new line.

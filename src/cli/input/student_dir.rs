@@ -1,10 +1,10 @@
-//! Reads a directory in which a student works on a lab. It only names its lab: the rules always come from elsewhere,
-//! so editing the directory cannot change them.
+//! Reads a directory in which a student works on a lab exercise. The directory only identifies its lab; the grading
+//! rules are loaded from elsewhere, so a student cannot change them by editing the directory.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use rollproof::lab::{self, ANSWERS_FILE, ID_FILE, LabDefinition, SCENARIO_FILE, Submission, builtin, is_manifest};
+use rollproof::lab::{self, ANSWERS_FILE, LAB_ID_FILE, LabDefinition, SCENARIO_FILE, Submission, builtin, is_manifest};
 use rollproof::report::safe::escaped;
 use serde::{Deserialize, Serialize};
 
@@ -14,32 +14,33 @@ use crate::cli::exit::Failure;
 /// The file that records how many hints the student has seen.
 pub(crate) const HINT_COUNT_FILE: &str = ".hints";
 
-const START_HELP: &str = "run `rollproof lab start N DIR` to create the lab's missing files";
+const RUN_LAB_START_HINT: &str = "run `rollproof lab start N DIR` to create the lab's missing files";
 
-/// The lab that a directory claims to hold.
+/// The lab exercise that a student's directory holds, according to the directory's own files.
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ClaimedLabIdentity {
-    /// The lab's name.
     pub(crate) lab: String,
     /// The teacher's lab folder that the directory was started from. `None` for a built-in lab.
     pub(crate) folder: Option<PathBuf>,
-    /// Whether the claim comes from the scenario's name, as in a directory from release 0.2 or earlier.
+    /// Whether the lab was identified by its scenario's name, because the directory has no `lab.id` file (release 0.2
+    /// or earlier).
     #[serde(skip)]
     is_first_edition: bool,
 }
 
 impl ClaimedLabIdentity {
-    /// Reads the claim of a directory. `None` if it has neither an id file nor the scenario of a first-edition lab.
+    /// Reads which lab exercise a student's directory holds. `None` if the directory has neither a `lab.id` file nor
+    /// the scenario of a lab from release 0.2 or earlier.
     pub(crate) fn read(dir: &Path) -> Result<Option<ClaimedLabIdentity>, Failure> {
-        let path = dir.join(ID_FILE);
+        let path = dir.join(LAB_ID_FILE);
         if path.exists() {
-            let help = format!("delete it, then {START_HELP}");
+            let help = format!("delete it, then {RUN_LAB_START_HINT}");
             let invalid =
                 |error: toml::de::Error| path_error(&path, &format!("is invalid: {}", escaped(error.message())), &help);
             return toml::from_str(&read_file(&path, &help)?).map(Some).map_err(invalid);
         }
-        let scenario = read_file(&dir.join(SCENARIO_FILE), START_HELP).unwrap_or_default();
+        let scenario = read_file(&dir.join(SCENARIO_FILE), RUN_LAB_START_HINT).unwrap_or_default();
         Ok(lab::of_text(&scenario).map(|(_, lab)| ClaimedLabIdentity {
             lab: lab.slug.to_owned(),
             folder: None,
@@ -47,7 +48,7 @@ impl ClaimedLabIdentity {
         }))
     }
 
-    /// The contents of the id file for a new directory of this lab.
+    /// Returns the contents of the `lab.id` file, which records the lab exercise that a student's directory holds.
     pub(crate) fn id_file_text_for(lab: &LabDefinition) -> String {
         let folder = lab.folder.as_ref().map(|folder| folder.to_string_lossy().into_owned().into());
         let claim = ClaimedLabIdentity { lab: lab.name.clone(), folder, is_first_edition: false };
@@ -55,20 +56,22 @@ impl ClaimedLabIdentity {
         format!("# Tells `rollproof lab check` which lab this directory holds. Do not edit.\n{keys}")
     }
 
-    /// The built-in lab that is claimed, in the directory's edition. `None` for a teacher's lab or an unknown name.
+    /// Returns the built-in lab that the student's directory identifies, in the version that the directory was created
+    /// from. `None` for a teacher's own lab or an unknown name.
     pub(crate) fn builtin_lab_definition(&self) -> Option<LabDefinition> {
         let current = builtin::find_lab_by_name(&self.lab).filter(|_| self.folder.is_none())?;
         let number = current.number?;
         match lab::find(number).filter(|_| self.is_first_edition) {
-            // A lab that still starts from the same scenario has only one edition.
-            Some(first) if current.start.get(SCENARIO_FILE).is_none_or(|start| start != first.start) => {
+            // Use the older lab definition only if its starting scenario differs from the current one.
+            Some(first) if current.starting_files.get(SCENARIO_FILE).is_none_or(|start| start != first.start) => {
                 Some(first.to_numbered_definition(number))
             }
             Some(_) | None => Some(current.clone()),
         }
     }
 
-    /// Returns `lab` in the directory's edition, or `None` if the directory claims another lab.
+    /// Returns the version of `lab` that the student's directory was created from, or `None` if the directory
+    /// identifies a different lab.
     pub(crate) fn definition_if_same_lab(&self, lab: &LabDefinition) -> Option<LabDefinition> {
         match lab.folder {
             _ if self.lab != lab.name => None,
@@ -77,42 +80,49 @@ impl ClaimedLabIdentity {
         }
     }
 
-    /// The claimed lab's number or name, as in `lab 3`.
+    /// Returns the number or name of the lab exercise that the student's directory identifies.
     pub(crate) fn lab_number_or_name(&self) -> String {
         self.builtin_lab_definition().map_or_else(|| self.lab.clone(), |lab| lab.id())
     }
 }
 
-/// Returns the lab that a directory claims to hold. Only a student's own commands may rely on this.
+/// Loads the lab exercise that the files in `dir` identify. A student can edit those files, so only commands that the
+/// student runs may rely on the result.
 pub(crate) fn claimed_lab(dir: &Path) -> Result<LabDefinition, Failure> {
     let Some(claim) = ClaimedLabIdentity::read(dir)? else { return Err(unidentified_lab_failure(dir)) };
     let Some(folder) = &claim.folder else {
         let help = "restore that file, or name the lab with --lab";
         return claim
             .builtin_lab_definition()
-            .ok_or_else(|| path_error(&dir.join(ID_FILE), "does not match any lab", help));
+            .ok_or_else(|| path_error(&dir.join(LAB_ID_FILE), "does not match any lab", help));
     };
     let help = "pass the teacher's lab folder with --lab";
     if !lab_folder::is_lab_folder(folder) {
         return Err(path_error(folder, "is no longer the folder of this lab", help));
     }
-    let lab = lab_folder::load(folder)?;
+    let lab = lab_folder::load_lab_folder(folder)?;
     if lab.folder.as_ref().zip(fs::canonicalize(dir).ok()).is_some_and(|(folder, dir)| folder.starts_with(dir)) {
         return Err(path_error(folder, "lies inside the directory that it would grade", help));
     }
     Ok(lab)
 }
 
-/// The error for a directory that claims no lab.
+/// Returns the error for a student's directory whose files do not identify any lab exercise.
 pub(crate) fn unidentified_lab_failure(dir: &Path) -> Failure {
     let path = dir.join(SCENARIO_FILE);
     match read_student_file(dir, SCENARIO_FILE) {
         Ok(text) => lab::misread(&path.to_string_lossy(), &text).map_or_else(
-            || path_error(&path, "does not match any lab", &format!("restore its `name` or {ID_FILE}, or pass --lab")),
+            || {
+                path_error(
+                    &path,
+                    "does not match any lab",
+                    &format!("restore its `name` or {LAB_ID_FILE}, or pass --lab"),
+                )
+            },
             Failure::Input,
         ),
         Err(failure) if path.exists() || find_misnamed_file(dir, SCENARIO_FILE).is_some() => failure,
-        Err(_) => path_error(dir, &format!("is not a lab directory: it has no {ID_FILE}"), START_HELP),
+        Err(_) => path_error(dir, &format!("is not a lab directory: it has no {LAB_ID_FILE}"), RUN_LAB_START_HINT),
     }
 }
 
@@ -120,7 +130,7 @@ pub(crate) fn unidentified_lab_failure(dir: &Path) -> Failure {
 pub(crate) fn read_submission(dir: &Path, lab: &LabDefinition) -> Result<Submission, Failure> {
     let has_answers = !lab.questions.is_empty()
         && (dir.join(ANSWERS_FILE).exists() || find_misnamed_file(dir, ANSWERS_FILE).is_some());
-    let names = lab.start.keys().map(String::as_str).chain(has_answers.then_some(ANSWERS_FILE));
+    let names = lab.starting_files.keys().map(String::as_str).chain(has_answers.then_some(ANSWERS_FILE));
     let files = all_or_errors(names.map(|name| Ok((name.to_owned(), read_student_file(dir, name)?))))?;
     Ok(Submission { dir: dir.to_owned(), files: files.into_iter().collect() })
 }
@@ -129,7 +139,7 @@ fn read_student_file(dir: &Path, name: &str) -> Result<String, Failure> {
     let path = dir.join(name);
     match find_misnamed_file(dir, name) {
         Some(copy) => Err(path_error(&path, "is missing", &format!("rename `{}` to `{name}`", escaped(&copy)))),
-        None => read_file(&path, START_HELP),
+        None => read_file(&path, RUN_LAB_START_HINT),
     }
 }
 
@@ -150,7 +160,9 @@ pub(crate) fn find_misnamed_file(dir: &Path, expected_name: &str) -> Option<Stri
 /// The names of the manifests and scripts in the directory that are not part of the lab, and so are not graded.
 pub(crate) fn extra_manifests_and_scripts(dir: &Path, lab: &LabDefinition) -> Vec<String> {
     let names = sorted_visible_paths(dir).unwrap_or_default().into_iter().map(|path| file_name(&path));
-    names.filter(|name| (is_manifest(name) || name.ends_with(".sh")) && !lab.start.contains_key(name)).collect()
+    names
+        .filter(|name| (is_manifest(name) || name.ends_with(".sh")) && !lab.starting_files.contains_key(name))
+        .collect()
 }
 
 /// The number of hints that the student has seen.

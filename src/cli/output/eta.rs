@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 /// The minimum time and number of completed items to base an estimate on.
-const MIN_SAMPLE: (Duration, u64) = (Duration::from_secs(3), 16);
+const MIN_TIME_AND_ITEMS_FOR_ETA: (Duration, u64) = (Duration::from_secs(3), 16);
 
 /// Estimates the remaining time from samples of elapsed time and completed items.
 ///
@@ -12,29 +12,30 @@ const MIN_SAMPLE: (Duration, u64) = (Duration::from_secs(3), 16);
 #[derive(Debug, Default)]
 pub(crate) struct EtaEstimator {
     /// Samples of elapsed time and completed items. The oldest is from about half of the elapsed time.
-    marks: VecDeque<(Duration, u64)>,
-    now: (Duration, u64),
+    samples: VecDeque<(Duration, u64)>,
+    latest_sample: (Duration, u64),
 }
 
 impl EtaEstimator {
     /// Records that `done` items are complete after the time `elapsed`.
     pub(crate) fn record(&mut self, elapsed: Duration, done: u64) {
-        self.now = (elapsed, done);
+        self.latest_sample = (elapsed, done);
         // Space the samples geometrically, so that a few dozen cover any duration.
-        if self.marks.back().is_none_or(|(last, _)| elapsed >= *last + *last / 32 + MIN_SAMPLE.0 / 32) {
-            self.marks.push_back(self.now);
+        if self.samples.back().is_none_or(|(last, _)| elapsed >= *last + *last / 32 + MIN_TIME_AND_ITEMS_FOR_ETA.0 / 32)
+        {
+            self.samples.push_back(self.latest_sample);
         }
-        while self.marks.get(1).is_some_and(|(next, _)| *next <= elapsed / 2) {
-            self.marks.pop_front();
+        while self.samples.get(1).is_some_and(|(next, _)| *next <= elapsed / 2) {
+            self.samples.pop_front();
         }
     }
 
     /// The estimated time until `total` items are complete. `None` if there is too little data or nothing remains.
     pub(crate) fn time_left(&self, total: u64) -> Option<Duration> {
-        let (since, before) = self.marks.front()?;
-        let (time, made) = (self.now.0.checked_sub(*since)?, self.now.1.checked_sub(*before)?);
-        let rest = total.checked_sub(self.now.1)?;
-        let tells = time >= MIN_SAMPLE.0 && made >= MIN_SAMPLE.1 && rest > 0;
+        let (since, before) = self.samples.front()?;
+        let (time, made) = (self.latest_sample.0.checked_sub(*since)?, self.latest_sample.1.checked_sub(*before)?);
+        let rest = total.checked_sub(self.latest_sample.1)?;
+        let tells = time >= MIN_TIME_AND_ITEMS_FOR_ETA.0 && made >= MIN_TIME_AND_ITEMS_FOR_ETA.1 && rest > 0;
         tells.then(|| Duration::from_secs_f64((time.as_secs_f64() * rest as f64 / made as f64).min(1e9)))
     }
 }

@@ -1,4 +1,4 @@
-//! What a command prints: results, messages and progress.
+//! Command output: results, messages and progress indicators.
 
 mod eta;
 pub(super) mod progress;

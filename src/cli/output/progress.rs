@@ -13,7 +13,6 @@ use super::eta::EtaEstimator;
 
 /// Delay before a run's spinner appears, and the interval at which a bar's elapsed time is refreshed.
 const DISPLAY_DELAY: Duration = Duration::from_secs(1);
-/// Redraws per second.
 const REDRAW_HZ: u8 = 8;
 
 /// A progress bar for a known number of items. Any thread can update it.
@@ -49,62 +48,66 @@ impl Drop for CountProgress {
 
 /// A progress bar for work in named stages, with an estimate of the remaining time. Any thread can update it.
 pub(crate) struct StageProgress {
-    /// Hidden until there is something to draw.
+    /// The progress bar. Hidden until the first progress update.
     bar: ProgressBar,
-    shown: bool,
-    course: Mutex<StageState>,
+    is_visible: bool,
+    stage_state: Mutex<StageState>,
 }
 
-/// The mutable state of a staged progress bar.
 #[derive(Default)]
 struct StageState {
     /// The current stage's name and the template for its counters.
-    stage: Option<(String, &'static str)>,
-    /// When the stage began, as time since the bar was created. `looked` is the time of the last update.
-    begun: Duration,
-    looked: Duration,
-    pace: EtaEstimator,
+    name_and_template: Option<(String, &'static str)>,
+    /// When the stage began, as time since the progress bar was created.
+    started_at: Duration,
+    last_update_at: Duration,
+    eta_estimator: EtaEstimator,
     /// An early result to show below the bar, such as that the scenario is already refuted.
-    known: Option<String>,
+    early_result: Option<String>,
 }
 
 impl StageProgress {
     /// Creates a bar that is drawn only if `is_visible` is set.
     pub(crate) fn new(is_visible: bool) -> StageProgress {
         let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::hidden());
-        StageProgress { bar, shown: is_visible, course: Mutex::default() }
+        StageProgress { bar, is_visible, stage_state: Mutex::default() }
     }
 
-    /// Reports that `done` out of `total` items of stage `what` are complete. `total` is 0 if the total is unknown.
-    pub(crate) fn set_stage_progress(&self, what: &str, done: u64, total: u64) {
+    /// Reports that `done` out of `total` items of stage `stage_name` are complete. `total` is 0 if the total is unknown.
+    pub(crate) fn set_stage_progress(&self, stage_name: &str, done: u64, total: u64) {
         let (mut course, passed) = (self.lock_state(), self.bar.elapsed());
         let figures = match (done, total) {
             (0, 0) => "",
             (_, 0) => ": {human_pos}",
             _ => " [{bar:10}] {human_pos} of {human_len}",
         };
-        let is_new = course.stage.as_ref().is_none_or(|(stage, drawn)| (stage.as_str(), *drawn) != (what, figures));
-        if !is_new && passed < course.looked + Duration::from_secs(1) / u32::from(REDRAW_HZ) {
+        let is_new = course
+            .name_and_template
+            .as_ref()
+            .is_none_or(|(stage, drawn)| (stage.as_str(), *drawn) != (stage_name, figures));
+        if !is_new && passed < course.last_update_at + Duration::from_secs(1) / u32::from(REDRAW_HZ) {
             return;
         }
         if is_new {
             // The previous stage's rate does not predict this one's.
-            (course.begun, course.pace) = (passed, EtaEstimator::default());
-            course.stage = Some((what.to_owned(), figures));
-            if let Ok(style) = ProgressStyle::with_template(&format!("{what}{figures} ({{elapsed}} elapsed{{msg}}")) {
+            (course.started_at, course.eta_estimator) = (passed, EtaEstimator::default());
+            course.name_and_template = Some((stage_name.to_owned(), figures));
+            if let Ok(style) =
+                ProgressStyle::with_template(&format!("{stage_name}{figures} ({{elapsed}} elapsed{{msg}}"))
+            {
                 self.bar.set_style(style);
             }
         }
-        course.looked = passed;
-        let begun = course.begun;
-        course.pace.record(passed.saturating_sub(begun), done);
+        course.last_update_at = passed;
+        let begun = course.started_at;
+        course.eta_estimator.record(passed.saturating_sub(begun), done);
         self.bar.update(|state| {
             state.set_len(total.max(done));
             state.set_pos(done);
         });
         // Only this call redraws the bar, so its counters and its time estimate always come from the same update.
         self.bar.set_message(course.eta_and_notice_text(total));
-        if self.shown && self.bar.is_hidden() {
+        if self.is_visible && self.bar.is_hidden() {
             self.bar.set_draw_target(ProgressDrawTarget::stderr_with_hz(REDRAW_HZ));
             // Keep the elapsed time ticking during a long run.
             self.bar.enable_steady_tick(DISPLAY_DELAY);
@@ -113,19 +116,19 @@ impl StageProgress {
 
     /// Shows a message below the bar from now on, unless one is already shown.
     pub(crate) fn show_message_below_bar_once(&self, make_notice: impl FnOnce() -> String) {
-        self.lock_state().known.get_or_insert_with(make_notice);
+        self.lock_state().early_result.get_or_insert_with(make_notice);
     }
 
     fn lock_state(&self) -> MutexGuard<'_, StageState> {
-        self.course.lock().unwrap_or_else(PoisonError::into_inner)
+        self.stage_state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl StageState {
     /// The text after the elapsed time: the estimated time left in the stage, then any early result on its own line.
     fn eta_and_notice_text(&self, total: u64) -> String {
-        let left = self.pace.time_left(total).map(|left| format!(", ~{:#} left", HumanDuration(left)));
-        let known = self.known.as_ref().map(|known| format!("\n  {known}"));
+        let left = self.eta_estimator.time_left(total).map(|left| format!(", ~{:#} left", HumanDuration(left)));
+        let known = self.early_result.as_ref().map(|known| format!("\n  {known}"));
         format!("{}){}", left.unwrap_or_default(), known.unwrap_or_default())
     }
 }
@@ -138,40 +141,40 @@ impl Drop for StageProgress {
 
 /// A spinner that shows the simulated time of a single run.
 pub(crate) struct RunSpinner {
-    since: Instant,
+    started_at: Instant,
     bar: OnceCell<ProgressBar>,
-    what: RefCell<String>,
-    shown: bool,
+    label: RefCell<String>,
+    is_visible: bool,
 }
 
 impl RunSpinner {
-    /// Creates a spinner labelled `what`, which is drawn only if `shown` is set.
+    /// Creates a spinner labelled `label`, which is drawn only if `is_visible` is set.
     #[expect(
         clippy::disallowed_methods,
         reason = "the progress display needs the wall clock; no simulation result depends on it"
     )]
     pub(crate) fn new(label: &'static str, is_visible: bool) -> RunSpinner {
         RunSpinner {
-            since: Instant::now(),
+            started_at: Instant::now(),
             bar: OnceCell::new(),
-            what: RefCell::new(label.to_owned()),
-            shown: is_visible,
+            label: RefCell::new(label.to_owned()),
+            is_visible,
         }
     }
 
-    /// Labels the following progress as one of several runs of a stage, of which `done` have finished.
+    /// Sets the spinner's label to the stage name and the run number, `done + 1` of `total`.
     pub(crate) fn set_stage(&self, stage_name: &str, done: u64, total: u64) {
-        self.what.replace(format!("{stage_name}, {} of {total}", done + 1));
+        self.label.replace(format!("{stage_name}, {} of {total}", done + 1));
     }
 
     /// Reports the current simulated time, in seconds.
     pub(crate) fn set_simulated_time(&self, seconds: f64) {
-        if !self.shown || self.since.elapsed() < DISPLAY_DELAY {
+        if !self.is_visible || self.started_at.elapsed() < DISPLAY_DELAY {
             return;
         }
         self.bar.get_or_init(|| self.start()).set_message(format!(
             "{}: simulated time {}",
-            self.what.borrow(),
+            self.label.borrow(),
             clock(seconds)
         ));
     }
@@ -181,7 +184,7 @@ impl RunSpinner {
         if let Ok(style) = ProgressStyle::with_template("{spinner} {msg} ({elapsed} elapsed)") {
             bar.set_style(style);
         }
-        bar.with_elapsed(self.since.elapsed())
+        bar.with_elapsed(self.started_at.elapsed())
     }
 }
 

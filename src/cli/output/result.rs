@@ -20,7 +20,7 @@ pub(crate) fn print_result(
     match (args.output, &mut save_result) {
         (OutputFormat::Text, Ok(()) | Err(Failure::Output { .. })) => terminal.print_report(&render_text(terminal))?,
         (OutputFormat::Json, Ok(())) => terminal.print(&json::render(value))?,
-        (OutputFormat::Json, Err(Failure::Output { result, .. })) => {
+        (OutputFormat::Json, Err(Failure::Output { unsaved_result: result, .. })) => {
             *result = serde_json::from_str(&json::render(value)).unwrap_or_default();
         }
         (_, Err(_)) => {}

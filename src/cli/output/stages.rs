@@ -11,14 +11,14 @@ use super::progress::StageProgress;
 pub(crate) struct ProofProgressTotals {
     /// The number of passing seeds after which random sampling stops. 0 (unknown) with `--faults-per-hour`, which also
     /// counts failing runs.
-    enough: u64,
+    passing_runs_needed: u64,
 }
 
 impl ProofProgressTotals {
     /// Finds by binary search how many passing runs the sequential test needs for the requested bound and confidence.
     pub(crate) fn for_proof(request: &Ask) -> ProofProgressTotals {
         if request.faults_per_hour.is_some() {
-            return ProofProgressTotals { enough: 0 };
+            return ProofProgressTotals { passing_runs_needed: 0 };
         }
         let test = RateTest { bound: request.bound, risk: 1.0 - request.confidence };
         let (mut low, mut high) = (0, request.seeds);
@@ -29,7 +29,7 @@ impl ProofProgressTotals {
                 None => low = middle + 1,
             }
         }
-        ProofProgressTotals { enough: high }
+        ProofProgressTotals { passing_runs_needed: high }
     }
 
     /// Adjusts a progress update, replacing a sampling stage's total with the number of runs expected to decide it.
@@ -39,7 +39,7 @@ impl ProofProgressTotals {
         done: u64,
         total: u64,
     ) -> (&'w str, u64, u64) {
-        match (progress::is_sampling(stage_name), self.enough) {
+        match (progress::is_sampling(stage_name), self.passing_runs_needed) {
             (false, _) => (stage_name, done, total),
             (true, 0) => (stage_name, done, 0),
             // The last batch of runs may overshoot the expected number of runs.
@@ -52,13 +52,13 @@ impl ProofProgressTotals {
 /// refutes the scenario.
 pub(crate) struct RefutationNotifyingJournal<'a> {
     pub(crate) journal: &'a mut dyn Journal,
-    pub(crate) told: &'a StageProgress,
+    pub(crate) progress_bar: &'a StageProgress,
 }
 
 impl RefutationNotifyingJournal<'_> {
     fn notify_if_refuted(&self, tally: &Tally) {
         if let Some(first) = &tally.first {
-            self.told.show_message_below_bar_once(|| refuted_notice(first));
+            self.progress_bar.show_message_below_bar_once(|| refuted_notice(first));
         }
     }
 }

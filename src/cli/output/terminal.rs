@@ -13,7 +13,7 @@ use crate::cli::interrupt::Interrupt;
 
 /// The process's stdout and stderr, its output settings and its Ctrl-C flag.
 pub(crate) struct Terminal {
-    results: PipeTolerantWriter<io::Stdout>,
+    stdout: PipeTolerantWriter<io::Stdout>,
     color: bool,
     quiet: bool,
     interrupt: Interrupt,
@@ -30,7 +30,7 @@ impl Terminal {
             ColorMode::Auto => AutoStream::choice(&stdout) != ColorChoice::Never,
         };
         Terminal {
-            results: PipeTolerantWriter { out: stdout, closed: false },
+            stdout: PipeTolerantWriter { out: stdout, closed: false },
             color,
             quiet: is_quiet,
             interrupt: Interrupt::install(),
@@ -42,7 +42,6 @@ impl Terminal {
         &self.interrupt
     }
 
-    /// Whether stdout uses color.
     pub(crate) const fn uses_color(&self) -> bool {
         self.color
     }
@@ -62,8 +61,8 @@ impl Terminal {
         Look { color: self.color, columns: self.columns().unwrap_or(80) }
     }
 
-    /// The destination for reports that adapt to the terminal's width.
-    pub(crate) fn report_layout_for_width(&self) -> Read {
+    /// Returns the report layout for a terminal window of the current width.
+    pub(crate) fn window_width_report_layout(&self) -> Read {
         Read::Window(self.color_and_width().columns)
     }
 
@@ -80,7 +79,7 @@ impl Terminal {
 
     /// Writes text to stdout.
     pub(crate) fn print(&mut self, text: &str) -> Result<(), Failure> {
-        self.results.print(text).map_err(|error| Failure::write_failed("<stdout>", &error))
+        self.stdout.print(text).map_err(|error| Failure::write_failed("<stdout>", &error))
     }
 
     /// Prints a line on stderr, ignoring write errors.

@@ -10,7 +10,7 @@ use rollproof::report::safe::{broken, escaped};
 use rollproof::{BaselineError, BaselineFile, Proof, ProveOptions, Scenario};
 
 use super::files::{OutputDir, read_text};
-use crate::cli::args::Prove;
+use crate::cli::args::ProveArgs;
 use crate::cli::exit::{Exit, Failure};
 
 /// Width at which to wrap the error message, whose lists of fault kinds can be long.
@@ -26,7 +26,11 @@ pub(crate) struct BaselineOutcome {
 ///
 /// # Errors
 /// If the file cannot be read or written, or its entry for this scenario was recorded with different options.
-pub(crate) fn check_baseline_usable(options: &Prove, plan: &Scenario, ask: &ProveOptions) -> Result<(), Failure> {
+pub(crate) fn check_baseline_usable(
+    options: &ProveArgs,
+    scenario: &Scenario,
+    prove_options: &ProveOptions,
+) -> Result<(), Failure> {
     let Some(file) = &options.baseline else { return Ok(()) };
     if options.update_baseline {
         let folder = parent_dir(file);
@@ -35,9 +39,9 @@ pub(crate) fn check_baseline_usable(options: &Prove, plan: &Scenario, ask: &Prov
         }
         return if file.exists() { read_baseline(file).map(|_| ()) } else { Ok(()) };
     }
-    let name = format!("{} {}", plan.name, plan.strategy.name());
+    let name = format!("{} {}", scenario.name, scenario.strategy.name());
     read_baseline(file)?
-        .entry_with_same_proof_options(&name, &question(ask))
+        .entry_with_same_proof_options(&name, &question(prove_options))
         .map(drop)
         .map_err(|error| unusable_baseline_error(file, &error))
 }
@@ -68,7 +72,7 @@ pub(crate) fn update_baseline(file: &Path, proof: &Proof) -> Result<BaselineOutc
     baseline.accept(proof);
     let name = file.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
     OutputDir::from_path_unchecked(folder).write(&name, json::render(&baseline).as_bytes())?;
-    Ok(BaselineOutcome { lines: vec![line.to_owned()], exit: Exit::Holds })
+    Ok(BaselineOutcome { lines: vec![line.to_owned()], exit: Exit::Success })
 }
 
 fn parent_dir(file: &Path) -> &Path {

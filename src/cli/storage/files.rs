@@ -128,7 +128,7 @@ impl OutputDir {
         let temp = self.path.join(format!(".{name}.{}.tmp", std::process::id()));
         let create = || OpenOptions::new().write(true).create_new(true).open(&temp);
         let file = match create() {
-            // Left behind by a killed process that had the same PID.
+            // The temporary file was left behind by a killed process that had the same PID.
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
                 fs::remove_file(&temp).and_then(|()| create())
             }
@@ -206,7 +206,7 @@ pub(crate) fn slug(name: &str) -> String {
     slug.truncate(kept);
     match slug.as_str() {
         "" => "scenario".to_owned(),
-        // Reserved device names on Windows.
+        // These names are reserved for devices on Windows, so they cannot name a directory.
         "con" | "prn" | "aux" | "nul" => format!("{slug}-scenario"),
         device if device.len() == 4 && (device.starts_with("com") || device.starts_with("lpt")) => {
             format!("{slug}-scenario")

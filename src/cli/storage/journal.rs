@@ -18,13 +18,13 @@ use crate::cli::exit::{Failure, JOURNAL_FILE};
 
 /// Completed batches or runs by name, backed by an append-only file.
 pub(crate) struct FileJournal<T> {
-    known: BTreeMap<String, T>,
+    completed: BTreeMap<String, T>,
     /// Results that other processes (shards) computed and that are being merged, by name.
-    joined: BTreeMap<String, T>,
+    shard_results: BTreeMap<String, T>,
     /// The open file, or the error that stopped journaling. The search continues without a journal to reach a verdict.
     file: Result<(File, PathBuf), Failure>,
     /// Whether a write error is fatal. True for a shard, whose only output is its journal.
-    is_needed: bool,
+    must_be_writable: bool,
 }
 
 impl<T: DeserializeOwned + Serialize> FileJournal<T> {
@@ -54,7 +54,7 @@ impl<T: DeserializeOwned + Serialize> FileJournal<T> {
         });
         match file {
             Err(failure) if must_be_writable => Err(failure),
-            file => Ok(FileJournal { known, joined: BTreeMap::new(), file, is_needed: must_be_writable }),
+            file => Ok(FileJournal { completed: known, shard_results: BTreeMap::new(), file, must_be_writable }),
         }
     }
 
@@ -69,25 +69,26 @@ impl<T: DeserializeOwned + Serialize> FileJournal<T> {
     fn add_entry(&mut self, name: &str, entry: &T) -> Result<(), String> {
         let Ok((file, path)) = &self.file else { return Ok(()) };
         match append_entry(file, name, entry) {
-            Err(error) if self.is_needed => return Err(format!("cannot write `{}`: {error}", path.display())),
+            Err(error) if self.must_be_writable => return Err(format!("cannot write `{}`: {error}", path.display())),
             Err(error) => self.file = Err(Failure::write_failed(path, &error)),
             Ok(()) => {}
         }
         Ok(())
     }
 
-    /// Makes the results of shards of the same request available for lookup.
-    pub(crate) fn set_shard_results(&mut self, others: BTreeMap<String, T>) {
-        self.joined = others;
+    /// Adds the results that shards of the same proof or comparison computed, so that lookups find them.
+    pub(crate) fn set_shard_results(&mut self, shard_results: BTreeMap<String, T>) {
+        self.shard_results = shard_results;
     }
 
     /// The number of batches or runs that the file held when it was opened.
     pub(crate) fn restored_entry_count(&self) -> usize {
-        self.known.len()
+        self.completed.len()
     }
 }
 
-/// The request recorded in the journal in `folder`, or `None` if there is no journal.
+/// Returns the first line of the journal file in `folder`, which identifies the proof or comparison. `None` if there is
+/// no journal.
 pub(crate) fn read_request_key_line(folder: &Path) -> Option<String> {
     let mut line = String::new();
     BufReader::new(File::open(folder.join(JOURNAL_FILE)).ok()?).read_line(&mut line).ok()?;
@@ -156,12 +157,12 @@ pub(crate) struct StoredBatch {
 impl Journal for FileJournal<StoredBatch> {
     fn known(&self, batch: &str) -> Option<Tally> {
         let joined = || {
-            let stored = self.joined.get(batch)?;
+            let stored = self.shard_results.get(batch)?;
             // A failed write loses nothing, because the shard that computed these results still has them.
             let _ = self.file.as_ref().map(|(file, _)| append_entry(file, batch, stored));
             Some(stored)
         };
-        self.known.get(batch).or_else(joined).map(|stored| stored.tally.clone())
+        self.completed.get(batch).or_else(joined).map(|stored| stored.tally.clone())
     }
 
     fn keep(&mut self, batch: &str, tally: &Tally) -> Result<(), String> {
@@ -169,7 +170,7 @@ impl Journal for FileJournal<StoredBatch> {
     }
 
     fn known_violations(&self, batch: &str) -> Option<Violations> {
-        self.known.get(batch).or_else(|| self.joined.get(batch))?.violations.clone()
+        self.completed.get(batch).or_else(|| self.shard_results.get(batch))?.violations.clone()
     }
 
     fn keep_with_violations(&mut self, batch: &str, tally: &Tally, violations: &Violations) -> Result<(), String> {
@@ -188,11 +189,11 @@ impl Journal for FileJournal<Drawn> {
     }
 
     fn known_run(&self, run: &str) -> Option<Drawn> {
-        self.known.get(run).or_else(|| self.joined.get(run)).cloned()
+        self.completed.get(run).or_else(|| self.shard_results.get(run)).cloned()
     }
 
     fn keep_run(&mut self, run: &str, drawn: &Drawn) -> Result<(), String> {
-        match self.known.contains_key(run) {
+        match self.completed.contains_key(run) {
             true => Ok(()),
             false => self.add_entry(run, drawn),
         }

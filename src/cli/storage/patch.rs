@@ -1,4 +1,5 @@
-//! The patch of `rollproof advise`: verifies it, writes its folder, and works out the commands that apply it.
+//! Verifies the manifest patch that `rollproof advise` suggests, writes its folder, and generates the commands that
+//! apply it.
 
 use std::fs;
 use std::path::{Component, Path, PathBuf};
@@ -11,18 +12,19 @@ use rollproof::scenario::Scenario;
 
 use super::files::OutputDir;
 use crate::cli::args::ScenarioArgs;
-use crate::cli::exit::{Failure, search_failure};
+use crate::cli::exit::{Failure, search_error_to_failure};
 use crate::cli::input::plan::{ImportedManifests, ScenarioSource};
 
-/// The most kubectl commands that are printed instead of the script that contains them.
-const COMMANDS_MAX: usize = 4;
-/// The most input files that a printed command lists.
-const FILES_MAX: usize = 20;
+/// If applying a patch takes more kubectl commands than this, the command that runs the patch's script is printed
+/// instead.
+const MAX_PRINTED_KUBECTL_COMMANDS: usize = 4;
+/// Maximum number of input files listed in a printed command line.
+const MAX_FILES_IN_PRINTED_COMMAND: usize = 20;
 /// The file names that kustomize looks for in a directory.
-const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+const KUSTOMIZATION_FILE_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 /// Prefixes of the fields that kustomize applies after a kustomization's components. They can override a patch, or
 /// rename the objects so that it does not find them.
-const FIELDS_APPLIED_AFTER_COMPONENTS: [&str; 6] =
+const KUSTOMIZE_FIELDS_AFTER_COMPONENTS: [&str; 6] =
     ["namePrefix", "nameSuffix", "patches", "replicas", "replacements", "transformers"];
 
 fn patched_import_failure(error: &dyn std::fmt::Display) -> Failure {
@@ -42,28 +44,28 @@ pub(crate) fn patch_from_advice(
 pub(crate) fn simulate_patched_manifests(
     patch: &Patch,
     manifests: &ImportedManifests,
-    plan: &ScenarioArgs,
+    scenario_args: &ScenarioArgs,
     seeds: u64,
     work: &mut Work<'_>,
 ) -> Result<Verified, Failure> {
     let imported = patch.import(&manifests.options).map_err(|it| patched_import_failure(&it))?;
-    let mut plan = plan.clone();
-    // An override of a patched key describes the manifests before the patch.
+    let mut scenario_args = scenario_args.clone();
+    // Drop `--set` overrides of keys that the patch changes, because they describe the manifests before the patch.
     let is_patched =
         |set: &String| set.split_once('=').is_some_and(|(path, _)| patch.included.iter().any(|it| it == path.trim()));
-    plan.overrides.retain(|set| !is_patched(set));
+    scenario_args.overrides.retain(|set| !is_patched(set));
     // The patch may remove the input that an `--accept` id refers to, which would make that id unknown.
-    let accept = std::mem::take(&mut plan.accept);
+    let accept = std::mem::take(&mut scenario_args.accept);
     let source = ScenarioSource::Manifests(Box::new(ImportedManifests {
         imported,
         files: Default::default(),
         options: manifests.options.clone(),
     }));
-    let patched = source.scenario(&plan).map_err(|it| patched_import_failure(&it))?;
+    let patched = source.scenario(&scenario_args).map_err(|it| patched_import_failure(&it))?;
     let still_open = |id: &String| patched.gaps.iter().any(|gap| gap.id == *id);
     let accept: Vec<String> = accept.into_iter().filter(still_open).collect();
     let patched = patched.accepting(&accept).map_err(|it| patched_import_failure(&it))?;
-    patch.verify(&patched, seeds, work).map_err(search_failure)
+    patch.verify(&patched, seeds, work).map_err(search_error_to_failure)
 }
 
 /// Creates `folder` with all the files, or creates nothing if a write fails.
@@ -84,41 +86,49 @@ pub(crate) fn write_folder_atomically(folder: &Path, files: &[(String, String)])
 }
 
 fn command_words<const N: usize>(command_prefix: &str, paths: [&Path; N]) -> Vec<String> {
-    let paths = paths.into_iter().map(|path| path_argument(path).to_string_lossy().into_owned());
+    let paths = paths.into_iter().map(|path| path_safe_as_argument(path).to_string_lossy().into_owned());
     command_prefix.split(' ').map(str::to_owned).chain(paths).collect()
 }
 
-/// The path in a form that no program takes for an option.
-fn path_argument(path: &Path) -> PathBuf {
+/// Prefixes `./` to a path that starts with `-`, so that programs do not parse the path as an option.
+fn path_safe_as_argument(path: &Path) -> PathBuf {
     if path.to_string_lossy().starts_with('-') { Path::new(".").join(path) } else { path.to_owned() }
 }
 
-/// The ways to apply a patch in `folder` to the kind of input that `plan` names.
-pub(crate) fn instructions_to_apply_patch(patch: &Patch, folder: &Path, plan: &ScenarioArgs) -> Vec<Procedure> {
-    let mut commands = patch.kubectl_commands(&path_argument(folder));
+/// Returns instructions for applying the patch in `folder`, suited to the kind of manifests named on the command line.
+pub(crate) fn instructions_to_apply_patch(
+    patch: &Patch,
+    folder: &Path,
+    scenario_args: &ScenarioArgs,
+) -> Vec<Procedure> {
+    let mut commands = patch.kubectl_commands(&path_safe_as_argument(folder));
     if commands.is_empty() {
         return Vec::new();
     }
-    if commands.len() > COMMANDS_MAX {
+    if commands.len() > MAX_PRINTED_KUBECTL_COMMANDS {
         commands = vec![command_words("sh", [&folder.join(Patch::SCRIPT)])];
     }
-    let context = plan.sources.context.iter().flat_map(|name| ["--context".to_owned(), name.clone()]);
+    let context = scenario_args.sources.context.iter().flat_map(|name| ["--context".to_owned(), name.clone()]);
     commands.iter_mut().for_each(|command| command.extend(context.clone()));
     if patch.sources().is_empty() {
         return vec![Procedure::new("Apply the patch to the cluster, and copy it into your manifests:", commands)];
     }
-    let directory = plan.scenario.as_deref().filter(|_| plan.more.is_empty()).map(directory_of);
-    if let Some(procedure) = directory.and_then(|it| kustomization_procedure(it, folder, plan.sources.render)) {
+    let directory =
+        scenario_args.scenario.as_deref().filter(|_| scenario_args.more.is_empty()).map(kustomization_or_chart_dir);
+    if let Some(procedure) =
+        directory.and_then(|it| steps_to_patch_kustomization(it, folder, scenario_args.sources.render))
+    {
         return vec![procedure];
     }
-    if plan.sources.render && directory.is_some_and(|it| it.join("Chart.yaml").is_file()) {
-        // The rendered objects have the names of a placeholder release.
+    if scenario_args.sources.render && directory.is_some_and(|it| it.join("Chart.yaml").is_file()) {
+        // Helm charts are rendered with a placeholder release name, so the patch's object names would not match the
+        // real release.
         return vec![Procedure::new(
             "Copy the changes into the chart's values or templates, and run `helm upgrade`.",
             Vec::new(),
         )];
     }
-    match new_kustomization_procedure(patch.sources(), folder) {
+    match steps_to_create_kustomization(patch.sources(), folder) {
         Some(procedure) => vec![procedure, Procedure::new("Or patch the objects that are in the cluster:", commands)],
         None => vec![Procedure::new(
             "Add the folder to `components` in your kustomization.yaml, or patch the objects that are in the cluster:",
@@ -127,25 +137,29 @@ pub(crate) fn instructions_to_apply_patch(patch: &Patch, folder: &Path, plan: &S
     }
 }
 
-/// The directory that an argument stands for, if it names a kustomization or a chart by its file.
-fn directory_of(path: &Path) -> &Path {
-    match path.parent().filter(|_| KUSTOMIZATIONS.iter().chain(&["Chart.yaml"]).any(|name| path.ends_with(name))) {
+/// Returns the parent directory if `path` is a kustomization file or `Chart.yaml`, and `path` itself in all other
+/// cases.
+fn kustomization_or_chart_dir(path: &Path) -> &Path {
+    match path
+        .parent()
+        .filter(|_| KUSTOMIZATION_FILE_NAMES.iter().chain(&["Chart.yaml"]).any(|name| path.ends_with(name)))
+    {
         Some(parent) if parent.as_os_str().is_empty() => Path::new("."),
         parent => parent.unwrap_or(path),
     }
 }
 
-/// Adds the patch to the kustomization in `directory`, or to a new overlay if it was planned for the rendered output
-/// and would not have the same effect inside.
-fn kustomization_procedure(directory: &Path, folder: &Path, is_rendered: bool) -> Option<Procedure> {
-    let text = KUSTOMIZATIONS.iter().find_map(|name| fs::read_to_string(directory.join(name)).ok())?;
+/// Returns the steps that add the patch to the kustomization in `directory`. The steps create a new overlay instead if
+/// the patch was computed from the rendered output and would have a different effect inside the kustomization.
+fn steps_to_patch_kustomization(directory: &Path, patch_dir: &Path, is_rendered: bool) -> Option<Procedure> {
+    let text = KUSTOMIZATION_FILE_NAMES.iter().find_map(|name| fs::read_to_string(directory.join(name)).ok())?;
     let overrides = |line: &str| {
-        FIELDS_APPLIED_AFTER_COMPONENTS.iter().any(|field| line.trim_start_matches([' ', '"']).starts_with(field))
+        KUSTOMIZE_FIELDS_AFTER_COMPONENTS.iter().any(|field| line.trim_start_matches([' ', '"']).starts_with(field))
     };
-    let (base, folder) = (directory.canonicalize().ok()?, folder.canonicalize().ok()?);
+    let (base, patch_dir) = (directory.canonicalize().ok()?, patch_dir.canonicalize().ok()?);
     let add = |from: &Path| {
         [
-            command_words("kustomize edit add component", [&relative_path(&folder, from)]),
+            command_words("kustomize edit add component", [&relative_path(&patch_dir, from)]),
             command_words("kubectl apply -k .", []),
         ]
     };
@@ -170,21 +184,24 @@ fn kustomization_procedure(directory: &Path, folder: &Path, is_rendered: bool) -
     Some(Procedure::new(purpose, create.into_iter().chain(add(&overlay)).collect()))
 }
 
-/// Creates a kustomization in the working directory, if it has none and kustomize would load all the files from there.
-fn new_kustomization_procedure(sources: &[String], folder: &Path) -> Option<Procedure> {
+/// Returns the steps that create a kustomization in the working directory. `None` if one exists already, if there are
+/// too many files to list, or if kustomize could not load all the files from there.
+fn steps_to_create_kustomization(sources: &[String], patch_dir: &Path) -> Option<Procedure> {
     let here = Path::new(".").canonicalize().ok()?;
     let local = |name: &String| {
         let path = Path::new(name).canonicalize().ok()?.strip_prefix(&here).ok()?.to_str()?.to_owned();
         // `--resources` takes a comma-separated list of patterns.
         (!path.contains([',', '*', '?', '['])).then_some(path)
     };
-    if sources.len() > FILES_MAX || KUSTOMIZATIONS.iter().any(|name| Path::new(name).exists()) {
+    if sources.len() > MAX_FILES_IN_PRINTED_COMMAND
+        || KUSTOMIZATION_FILE_NAMES.iter().any(|name| Path::new(name).exists())
+    {
         return None;
     }
     let resources = sources.iter().map(local).collect::<Option<Vec<_>>>()?.join(",");
     let commands = vec![
         command_words("kustomize create --resources", [Path::new(&resources)]),
-        command_words("kustomize edit add component", [&relative_path(&folder.canonicalize().ok()?, &here)]),
+        command_words("kustomize edit add component", [&relative_path(&patch_dir.canonicalize().ok()?, &here)]),
         command_words("kubectl apply -k .", []),
     ];
     Some(Procedure::new("Apply your manifests with the patch:", commands))

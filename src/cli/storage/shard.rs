@@ -22,7 +22,7 @@ use crate::cli::output::terminal::Terminal;
 /// Name of the metadata file in a shard's directory.
 pub(crate) const METADATA_FILE: &str = "part.json";
 /// Maximum depth of a shard's directory below `--out`.
-const MAX_DEPTH: usize = 2;
+const MAX_SHARD_DIR_DEPTH: usize = 2;
 
 /// Metadata of a shard: its number, the shard count, and the command and scenarios that it ran.
 #[derive(Debug, Serialize, Deserialize)]
@@ -59,8 +59,12 @@ pub(crate) struct StoredScenario {
 }
 
 impl StoredScenario {
-    fn from_scenario(plan: &Scenario) -> StoredScenario {
-        StoredScenario { name: plan.name.clone(), toml: printed::document(&plan.table), locations: plan.locations() }
+    fn from_scenario(scenario: &Scenario) -> StoredScenario {
+        StoredScenario {
+            name: scenario.name.clone(),
+            toml: printed::document(&scenario.table),
+            locations: scenario.locations(),
+        }
     }
 
     pub(crate) fn parse(&self) -> Result<Scenario, Refused> {
@@ -69,17 +73,16 @@ impl StoredScenario {
     }
 }
 
-/// A completed shard found on disk.
 #[derive(Debug)]
 pub(crate) struct CompletedShard {
     pub(crate) folder: PathBuf,
-    pub(crate) note: ShardMetadata,
+    pub(crate) metadata: ShardMetadata,
     /// Everything that the shard's results depend on, as one line of JSON.
-    pub(crate) question: String,
+    pub(crate) request_key: String,
 }
 
 /// Appends the shard number and count, if any, to the name of a result directory.
-pub(crate) fn folder_name(name: String, shard: Option<Part>) -> String {
+pub(crate) fn dir_name_with_shard_suffix(name: String, shard: Option<Part>) -> String {
     match shard {
         Some(shard) => format!("{name}-part-{}-of-{}", shard.number, shard.of),
         None => name,
@@ -90,27 +93,27 @@ pub(crate) fn folder_name(name: String, shard: Option<Part>) -> String {
 pub(crate) fn finish_shard(
     folder: &OutputDir,
     metadata: &ShardMetadata,
-    done: &str,
+    completed_work_summary: &str,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
     folder.write(METADATA_FILE, json::render(metadata).as_bytes())?;
     let path = folder.path().to_string_lossy().into_owned();
     terminal.print(&format!(
-        "shard {} of {} finished: {done} saved in {}\nrun `rollproof merge` to combine the shards when all have \
+        "shard {} of {} finished: {completed_work_summary} saved in {}\nrun `rollproof merge` to combine the shards when all have \
          finished\n",
         metadata.part,
         metadata.of,
         escaped(&path)
     ))?;
-    Ok(Exit::Holds)
+    Ok(Exit::Success)
 }
 
 /// Finds the completed shards in and below `folders`, visiting subdirectories in name order.
 pub(crate) fn find_completed_shards(folders: &[PathBuf]) -> Result<Vec<CompletedShard>, Failure> {
     let mut notes = Vec::new();
-    folders.iter().for_each(|folder| collect_shard_metadata(folder, MAX_DEPTH, &mut notes));
+    folders.iter().for_each(|folder| collect_shard_metadata(folder, MAX_SHARD_DIR_DEPTH, &mut notes));
     let found = |(folder, note): (PathBuf, ShardMetadata)| match journal::read_request_key_line(&folder) {
-        Some(question) => Ok(CompletedShard { folder, note, question }),
+        Some(question) => Ok(CompletedShard { folder, metadata: note, request_key: question }),
         None => Err(damaged_file_error(&folder.join(crate::cli::exit::JOURNAL_FILE))),
     };
     notes.into_iter().map(found).collect()
@@ -137,34 +140,34 @@ fn collect_shard_metadata(folder: &Path, depth_left: usize, found_shards: &mut V
     inside.iter().for_each(|path| collect_shard_metadata(path, depth_left, found_shards));
 }
 
-/// The combined results of all shards of one request.
+/// The combined results of all shards of one proof or comparison.
 pub(crate) struct MergedShards<T> {
     /// The first shard's directory, for error messages.
     folder: PathBuf,
-    question: String,
-    plans: Vec<Scenario>,
+    request_key: String,
+    scenarios: Vec<Scenario>,
     grid: Option<Grid>,
-    found: BTreeMap<String, T>,
+    results: BTreeMap<String, T>,
 }
 
 impl<T: DeserializeOwned> MergedShards<T> {
     pub(crate) fn merge(parts: &[CompletedShard]) -> Result<MergedShards<T>, Failure> {
         let first = &parts[0];
-        let plans = first.note.plans.iter().map(|plan| plan.parse().ok()).collect::<Option<Vec<Scenario>>>();
+        let plans = first.metadata.plans.iter().map(|plan| plan.parse().ok()).collect::<Option<Vec<Scenario>>>();
         Ok(MergedShards {
             folder: first.folder.clone(),
-            question: first.question.clone(),
-            plans: plans.ok_or_else(|| damaged_file_error(&first.folder.join(METADATA_FILE)))?,
-            grid: first.note.grid.clone(),
-            found: parts.iter().flat_map(|part| journal::read_entries(&part.folder)).collect(),
+            request_key: first.request_key.clone(),
+            scenarios: plans.ok_or_else(|| damaged_file_error(&first.folder.join(METADATA_FILE)))?,
+            grid: first.metadata.grid.clone(),
+            results: parts.iter().flat_map(|part| journal::read_entries(&part.folder)).collect(),
         })
     }
 }
 
 impl<T> MergedShards<T> {
-    /// The request that the shards were run for, as one line of JSON.
+    /// Returns the line of JSON that identifies the proof or comparison that the shards belong to.
     pub(crate) fn request_key_json(&self) -> &str {
-        &self.question
+        &self.request_key
     }
 
     /// The settings and values from which a comparison's variants were derived, if the shards record them.
@@ -175,17 +178,18 @@ impl<T> MergedShards<T> {
     /// The base scenario and, for a comparison, its variants.
     pub(crate) fn base_scenario_and_variants(&self) -> Result<(Scenario, &[Scenario]), Failure> {
         let (first, others) =
-            self.plans.split_first().ok_or_else(|| damaged_file_error(&self.folder.join(METADATA_FILE)))?;
+            self.scenarios.split_first().ok_or_else(|| damaged_file_error(&self.folder.join(METADATA_FILE)))?;
         Ok((first.clone(), others))
     }
 
-    /// The shards' results for this request. The results of an earlier release are dropped and computed again.
+    /// Returns the shards' results for the proof or comparison that `request_key` identifies. Results from an earlier
+    /// release are dropped, to be computed again.
     pub(crate) fn into_results(self, request_key: &str, terminal: &Terminal) -> Result<BTreeMap<String, T>, Failure> {
-        if self.question == request_key {
-            return Ok(self.found);
+        if self.request_key == request_key {
+            return Ok(self.results);
         }
         if let Some(ProgramAndModelVersion { model, program }) =
-            stored_version_if_only_older(&self.question, request_key)
+            stored_version_if_only_older(&self.request_key, request_key)
         {
             let program = program.map(|number| number.to_string()).join(".");
             terminal.print_note(&format!(
@@ -199,7 +203,7 @@ impl<T> MergedShards<T> {
             "error: shard `{}` was created by a different version of rollproof: {}\n  help: merge the shards with \
              that version, or run them again with this version",
             escaped(&self.folder.to_string_lossy()),
-            describe_request_difference(&self.question, request_key)
+            describe_request_difference(&self.request_key, request_key)
         )))
     }
 }
@@ -212,7 +216,8 @@ struct ProgramAndModelVersion {
     program: [u32; 3],
 }
 
-/// The release that wrote a stored request, if it is earlier than this one and nothing else differs.
+/// Returns the rollproof version that wrote `stored_request`, if it is older than the running version and the two JSON
+/// requests are equal in all other fields.
 fn stored_version_if_only_older(stored_request: &str, current_request: &str) -> Option<ProgramAndModelVersion> {
     let split = |request: &str| {
         let mut fields = serde_json::from_str::<Map<String, Value>>(request).ok()?;
@@ -228,14 +233,16 @@ fn stored_version_if_only_older(stored_request: &str, current_request: &str) -> 
     (release < own_release && request == own_request).then_some(release)
 }
 
-/// Describes how two stored JSON requests differ.
-pub(crate) fn describe_request_difference(one: &str, other: &str) -> String {
-    let [one, other] = [one, other].map(|text| serde_json::from_str::<Map<String, Value>>(text).unwrap_or_default());
-    if one.contains_key("plans") != other.contains_key("plans") {
+/// Describes how the options of two shards differ, given the line of JSON that identifies each shard's proof or
+/// comparison.
+pub(crate) fn describe_request_difference(first_json: &str, second_json: &str) -> String {
+    let [first_json, second_json] =
+        [first_json, second_json].map(|text| serde_json::from_str::<Map<String, Value>>(text).unwrap_or_default());
+    if first_json.contains_key("plans") != second_json.contains_key("plans") {
         return "one shard is from `prove` and the other from `compare`".to_owned();
     }
-    let keys: BTreeSet<&String> = one.keys().chain(other.keys()).collect();
-    let differ = keys.into_iter().filter(|key| one.get(*key) != other.get(*key));
+    let keys: BTreeSet<&String> = first_json.keys().chain(second_json.keys()).collect();
+    let differ = keys.into_iter().filter(|key| first_json.get(*key) != second_json.get(*key));
     format!(
         "the shards were run with different inputs: {}",
         differ.map(|key| escaped(key).into_owned()).collect::<Vec<_>>().join(", ")

@@ -342,17 +342,23 @@ fn parse_on_a_small_stack(text: String) -> String {
 fn deeply_nested_input_is_an_error_not_a_stack_overflow() {
     let deep =
         |at: usize| format!("plan.toml:1:{at}: error[E0106]: tables and arrays are nested deeper than 64 levels");
-    const DEPTH: usize = 100_000;
+    const EXCESSIVE_NESTING_DEPTH: usize = 100_000;
     for (text, said) in [
         (format!("a = {}", "[".repeat(81)), deep(5 + 64)),
-        (format!("a = {}", "[".repeat(DEPTH)), deep(5 + 64)),
-        (format!("a = {}", "{a=".repeat(DEPTH)), deep(5 + 3 * 64)),
-        (format!("{}a = 1", "a.".repeat(DEPTH)), deep(2 + 2 * 64)),
-        (format!("[{}a]\nb = 1", "a.".repeat(DEPTH)), deep(3 + 2 * 63)),
-        (format!("a = {}1", "+-".repeat(DEPTH / 2)), "plan.toml:1:6: error[E0103]: ".to_owned()),
-        (format!("a = {}", "1".repeat(DEPTH)), "plan.toml:1:5: error[E0105]: `1111".to_owned()),
-        (format!("a = [{}", "1,".repeat(DEPTH)), "plan.toml:1:5: error[E0103]: `[` is never closed".to_owned()),
-        (format!("{}a = 1", "[a]\n".repeat(DEPTH / 10)), "plan.toml:2:2: error[E0104]: duplicate key `a`".to_owned()),
+        (format!("a = {}", "[".repeat(EXCESSIVE_NESTING_DEPTH)), deep(5 + 64)),
+        (format!("a = {}", "{a=".repeat(EXCESSIVE_NESTING_DEPTH)), deep(5 + 3 * 64)),
+        (format!("{}a = 1", "a.".repeat(EXCESSIVE_NESTING_DEPTH)), deep(2 + 2 * 64)),
+        (format!("[{}a]\nb = 1", "a.".repeat(EXCESSIVE_NESTING_DEPTH)), deep(3 + 2 * 63)),
+        (format!("a = {}1", "+-".repeat(EXCESSIVE_NESTING_DEPTH / 2)), "plan.toml:1:6: error[E0103]: ".to_owned()),
+        (format!("a = {}", "1".repeat(EXCESSIVE_NESTING_DEPTH)), "plan.toml:1:5: error[E0105]: `1111".to_owned()),
+        (
+            format!("a = [{}", "1,".repeat(EXCESSIVE_NESTING_DEPTH)),
+            "plan.toml:1:5: error[E0103]: `[` is never closed".to_owned(),
+        ),
+        (
+            format!("{}a = 1", "[a]\n".repeat(EXCESSIVE_NESTING_DEPTH / 10)),
+            "plan.toml:2:2: error[E0104]: duplicate key `a`".to_owned(),
+        ),
     ] {
         let start: String = text.chars().take(20).collect();
         let rendered = parse_on_a_small_stack(text);

@@ -107,14 +107,14 @@ proptest! {
 
     #[test]
     fn arbitrary_token_sequences_parse_or_fail_with_a_location(
-        tokens in prop::collection::vec(prop::sample::select(TOKENS), 0..60)
+        tokens in prop::collection::vec(prop::sample::select(TOML_FUZZ_TOKENS), 0..60)
     ) {
         check_diagnostics_well_formed(tokens.concat().as_bytes())?;
     }
 
     #[test]
     fn any_override_applies_or_fails_with_a_location(
-        tokens in prop::collection::vec(prop::sample::select(TOKENS), 0..14)
+        tokens in prop::collection::vec(prop::sample::select(TOML_FUZZ_TOKENS), 0..14)
     ) {
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
         let id = sources.add("file", "a = 1\nb.c = 2\n[[c]]\nname = \"a\"\n");
@@ -133,7 +133,7 @@ proptest! {
     }
 }
 
-const TOKENS: &[&str] = &[
+const TOML_FUZZ_TOKENS: &[&str] = &[
     "a",
     "b",
     "c",

@@ -3,17 +3,18 @@
 use super::super::line::Line;
 use super::super::params::Params;
 use super::super::requests::{CLIENT_LEAD_TIME, ClientStats, LoadProfile};
-use super::ACTION_TIME;
+use super::EXPERIMENT_ACTION_TIME;
 use crate::base::{Span, Time, Version};
 
 /// Returns the time from the start of a simulated run until the experiment's action (its signal, cordon or restart).
 pub(super) fn time_until_experiment_action() -> Span {
-    ACTION_TIME.since(Time::ZERO)
+    EXPERIMENT_ACTION_TIME.since(Time::ZERO)
 }
 
-/// Returns an override that ends the run `time_after_action` the experiment's action (its signal, cordon or restart).
+/// Returns an override that ends the run once `time_after_action` has passed since the experiment's action (its signal,
+/// cordon or restart).
 pub(super) fn time_limit_override(time_after_action: Span) -> String {
-    format!("limits.horizon=\"{}ms\"", millis(time_until_experiment_action() + time_after_action))
+    format!("limits.horizon=\"{}ms\"", whole_millis(time_until_experiment_action() + time_after_action))
 }
 
 /// Overrides for the measured Kubernetes 1.36.2 cluster, apart from the version numbers.
@@ -25,7 +26,7 @@ pub(super) fn time_limit_override(time_after_action: Span) -> String {
 /// - The workload responds more slowly while containers start and stop (`WORKLOAD_OVERRIDE_1_36`).
 ///
 /// The last two were calibrated from the rollout metrics "deleted to unready" and "cut".
-const OVERRIDES_1_36: [&str; 3] = [
+const K8S_1_36_SCENARIO_OVERRIDES: [&str; 3] = [
     "cluster.control_plane.kubelet_to=\"load-balancer\"",
     "cluster.timings.kubelet_start=\"3s\"",
     "cluster.timings.sandbox_removal={uniform=[\"150ms\",\"400ms\"]}",
@@ -57,7 +58,7 @@ pub(in crate::fidelity) fn version_overrides(params: &Params<'_>) -> Vec<String>
         }
     }
     if is_1_36_cluster(params) {
-        overrides.extend(OVERRIDES_1_36.map(str::to_owned));
+        overrides.extend(K8S_1_36_SCENARIO_OVERRIDES.map(str::to_owned));
     }
     // Validated but otherwise ignored: both kube-proxy modes program the same rules at the same rate, and a simulated
     // run always starts with an empty conntrack table.
@@ -82,7 +83,7 @@ pub(super) fn workload_overrides(params: &Params<'_>) -> Vec<String> {
     }
     // A zero-length preStop hook is nearly the same as none, and measurements with `prestop` 0 had no hook.
     let pre_stop = params.duration("prestop", Span::ZERO);
-    overrides.push(format!("app.web.pre_stop=\"{}ms\"", millis(pre_stop)));
+    overrides.push(format!("app.web.pre_stop=\"{}ms\"", whole_millis(pre_stop)));
     if is_1_36_cluster(params) {
         overrides.push(WORKLOAD_OVERRIDE_1_36.to_owned());
     }
@@ -127,16 +128,16 @@ pub(super) fn client_overrides_and_load(params: &Params<'_>, measurement: &Line)
     let sent = measurement.result.get("load").and_then(|load| serde_json::from_value::<ClientStats>(load.clone()).ok());
     let lasting = sent.map_or(Span::ZERO, |load| Span::millis(load.sent.min(1_000_000_000) * 1000 / rps));
     let lasting = params.duration("secs", lasting).max(CLIENT_LEAD_TIME + Span::secs(1));
-    let sending = LoadProfile { rps, lasting, kept };
+    let sending = LoadProfile { rps, duration: lasting, uses_keep_alive: kept };
     (sending.client_group_overrides("app.web.traffic.load", time_until_experiment_action()), sending)
 }
 
 /// Returns how long after the experiment's action the clients stop sending.
 pub(super) fn client_stop_time(load_profile: &LoadProfile) -> Span {
-    load_profile.lasting.saturating_sub(CLIENT_LEAD_TIME)
+    load_profile.duration.saturating_sub(CLIENT_LEAD_TIME)
 }
 
-pub(super) fn millis(span: Span) -> u64 {
+pub(super) fn whole_millis(span: Span) -> u64 {
     span.as_nanos() / 1_000_000
 }
 

@@ -18,10 +18,10 @@ pub static EXPERIMENT: Experiment = Experiment {
     about: "Evict one of two CoreDNS pods while a client sends queries over UDP.",
     details: "In the coredns experiment, \"fresh\" queries each have a new socket, and \"reused\" queries share ten \
               sockets. Times count from the eviction.",
-    plan: scenario_for_measurement,
-    results: &["fresh", "reused", "exited"],
-    measured: measured_metrics,
-    simulated: simulated_metrics,
+    build_plan: scenario_for_measurement,
+    compared_result_keys: &["fresh", "reused", "exited"],
+    measured_metrics,
+    simulated_metrics,
     fitted: &[],
     fitted_on_1_36: &[],
 };
@@ -61,7 +61,7 @@ fn scenario_for_measurement(params: &Params<'_>, line: &Line) -> Plan {
         params.text(key);
     }
     let overrides = vec![
-        format!("app.coredns.lameduck=\"{}ms\"", cluster::millis(params.duration("lameduck_secs", Span::ZERO))),
+        format!("app.coredns.lameduck=\"{}ms\"", cluster::whole_millis(params.duration("lameduck_secs", Span::ZERO))),
         format!("app.coredns.traffic.fresh.rps={}", params.count("fresh_qps", 50, 1, 10_000)),
         format!("app.coredns.traffic.reused.rps={}", params.count("reused_qps", 50, 1, 10_000)),
     ];
@@ -79,8 +79,8 @@ struct LostQueries {
 
 fn append_lost_query_metrics(group: &str, lost: LostRequests, rows: &mut Rows) {
     rows.count(Aspect::Requests, format!("{group}: lost"), lost.count);
-    rows.seconds(Aspect::Losses, format!("{group}: first loss"), lost.first);
-    rows.seconds(Aspect::Losses, format!("{group}: last loss"), lost.last);
+    rows.seconds(Aspect::Losses, format!("{group}: first loss"), lost.first_sent_at);
+    rows.seconds(Aspect::Losses, format!("{group}: last loss"), lost.last_sent_at);
 }
 
 fn measured_metrics(line: &Line) -> Result<Rows, Problem> {
@@ -89,7 +89,7 @@ fn measured_metrics(line: &Line) -> Result<Rows, Problem> {
         if let Some(LostQueries { lost, first_loss, last_loss }) = result_field(line, group)? {
             append_lost_query_metrics(
                 group,
-                LostRequests { count: lost, first: first_loss, last: last_loss },
+                LostRequests { count: lost, first_sent_at: first_loss, last_sent_at: last_loss },
                 &mut rows,
             );
         }

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 
 use super::super::row::{Aspect, Rows};
-use super::ACTION_TIME;
+use super::EXPERIMENT_ACTION_TIME;
 use crate::base::Time;
 use crate::observe::trace::Trace;
 use crate::sim::Finished;
@@ -38,12 +38,11 @@ impl DrainStats {
 
 /// The drain of one node in a simulated run.
 pub(super) struct SimulatedDrain {
-    /// The node's name.
-    pub(super) unit: String,
+    pub(super) node_name: String,
     /// When the drain started, in seconds after the experiment's action.
-    pub(super) start: f64,
+    pub(super) start_secs: f64,
     /// The drain's duration and eviction counts.
-    pub(super) drain: DrainStats,
+    pub(super) stats: DrainStats,
 }
 
 /// All drains of a simulated run, in order.
@@ -60,7 +59,11 @@ pub(super) fn simulated_drains(finished: &Finished, trace: &Trace) -> Vec<Simula
             pods: Some(count(|fact| matches!(fact, Fact::Evicted { .. }))),
             retries429: Some(count(|fact| matches!(fact, Fact::EvictionRefused { .. }))),
         };
-        SimulatedDrain { unit: step.unit.clone(), start: step.start_s - ACTION_TIME.secs_f64(), drain }
+        SimulatedDrain {
+            node_name: step.unit.clone(),
+            start_secs: step.start_s - EXPERIMENT_ACTION_TIME.secs_f64(),
+            stats: drain,
+        }
     };
     steps.map(one).collect()
 }

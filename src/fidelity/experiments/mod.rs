@@ -1,16 +1,16 @@
 //! The experiments that can be compared with the simulator. Each has one file and one entry in [`CATALOG`].
 
 mod cluster;
+mod control_plane_restart;
 mod coredns;
 mod drain;
-mod drainone;
-mod etcdkill;
-mod etcdset;
-mod leasekill;
-mod masters;
-mod nodekill;
+mod etcd_leader_kill;
+mod etcd_statefulset_drain;
+mod leader_failover;
+mod node_disconnect;
 mod rollout;
-mod upgradeworkers;
+mod single_node_drain;
+mod worker_upgrade;
 
 use super::line::{Line, Problem};
 use super::params::Params;
@@ -24,7 +24,7 @@ use crate::sim::Finished;
 ///
 /// The cluster has been in steady state for a minute by then. Probes, leases and heartbeats have independent phases, so
 /// the action falls at a random point in each of their cycles.
-const ACTION_TIME: Time = Time::from_nanos(60_000_000_000);
+const EXPERIMENT_ACTION_TIME: Time = Time::from_nanos(60_000_000_000);
 
 pub(super) use cluster::version_overrides;
 
@@ -37,13 +37,13 @@ pub struct Experiment {
     /// Explains metrics whose names are not enough, and how measurement and simulation were made comparable.
     pub details: &'static str,
     /// Builds the scenario that reproduces a measurement.
-    pub(super) plan: fn(&Params<'_>, &Line) -> Plan,
+    pub(super) build_plan: fn(&Params<'_>, &Line) -> Plan,
     /// The keys of a measured `result` that are compared.
-    pub(super) results: &'static [&'static str],
+    pub(super) compared_result_keys: &'static [&'static str],
     /// Extracts the metrics from a measurement.
-    pub(super) measured: fn(&Line) -> Result<Rows, Problem>,
+    pub(super) measured_metrics: fn(&Line) -> Result<Rows, Problem>,
     /// Extracts the metrics from a simulated run.
-    pub(super) simulated: fn(&Finished, &Plan) -> Rows,
+    pub(super) simulated_metrics: fn(&Finished, &Plan) -> Rows,
     /// Metrics that were used to calibrate the model, each with the parameter that it set. These metrics are excluded
     /// from the verdict.
     pub fitted: &'static [(&'static str, &'static str)],
@@ -67,15 +67,15 @@ pub struct Plan {
 
 /// All experiments, in report order.
 pub static CATALOG: &[&Experiment] = &[
-    &etcdkill::EXPERIMENT,
-    &leasekill::EXPERIMENT,
-    &masters::EXPERIMENT,
-    &nodekill::EXPERIMENT,
+    &etcd_leader_kill::EXPERIMENT,
+    &leader_failover::EXPERIMENT,
+    &control_plane_restart::EXPERIMENT,
+    &node_disconnect::EXPERIMENT,
     &rollout::EXPERIMENT,
-    &drainone::EXPERIMENT,
+    &single_node_drain::EXPERIMENT,
     &coredns::EXPERIMENT,
-    &upgradeworkers::EXPERIMENT,
-    &etcdset::EXPERIMENT,
+    &worker_upgrade::EXPERIMENT,
+    &etcd_statefulset_drain::EXPERIMENT,
 ];
 
 /// Looks up an experiment by name.
@@ -85,7 +85,7 @@ pub fn find(name: &str) -> Option<&'static Experiment> {
 
 /// Returns a problem if a measured result has a likely misspelling of a missing key, or none of the compared keys.
 pub(super) fn check_result_keys(experiment: &Experiment, measurement: &Line) -> Option<Problem> {
-    let known = experiment.results;
+    let known = experiment.compared_result_keys;
     let (given, missing): (Vec<&str>, Vec<&str>) = known.iter().partition(|key| measurement.result.contains_key(**key));
     for key in measurement.result.keys().filter(|key| !known.contains(&key.as_str())) {
         if let Some(meant) = nearest(key, missing.iter().copied()) {

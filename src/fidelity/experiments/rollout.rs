@@ -5,7 +5,7 @@ use super::super::params::Params;
 use super::super::pods::{self, PodTimes};
 use super::super::requests::{self, ClientStats};
 use super::super::row::{Aspect, Rows, most};
-use super::{ACTION_TIME, Experiment, Plan, cluster, result_field};
+use super::{EXPERIMENT_ACTION_TIME, Experiment, Plan, cluster, result_field};
 use crate::base::Span;
 use crate::sim::Finished;
 
@@ -15,10 +15,10 @@ pub static EXPERIMENT: Experiment = Experiment {
     about: "Perform a rolling restart of the Deployment.",
     details: "In the rollout experiment, a rolling restart counts as complete when the last old pod is marked for \
          deletion and the last new pod is Ready. The Deployment's status reports completion slightly later.",
-    plan: scenario_for_measurement,
-    results: &["load", "rollout_secs", "all_gone_secs", "pods"],
-    measured: measured_metrics,
-    simulated: simulated_metrics,
+    build_plan: scenario_for_measurement,
+    compared_result_keys: &["load", "rollout_secs", "all_gone_secs", "pods"],
+    measured_metrics,
+    simulated_metrics,
     fitted: &[
         ("scheduled to ready (mid)", "cluster.timings.sandbox and container_start in scenarios/measured"),
         ("scheduled to ready (max)", "cluster.timings.sandbox and container_start in scenarios/measured"),
@@ -64,7 +64,7 @@ fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
     }
     if let Some(times) = result_field::<Vec<PodTimes>>(measurement, "pods")? {
         let times: Vec<PodTimes> = times.into_iter().map(PodTimes::clear_startup_if_preexisting).collect();
-        pods::append_metrics(&times, MAX_SURGE, &mut rows);
+        pods::append_pod_lifecycle_metrics(&times, MAX_SURGE, &mut rows);
     }
     Ok(rows)
 }
@@ -72,11 +72,11 @@ fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
 fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
     let mut rows = Rows::default();
     let Some(trace) = &finished.trace else { return rows };
-    requests::append_simulated_metrics(&finished.outcome, trace, ACTION_TIME, &mut rows);
-    let times = pods::simulated_times(trace, ACTION_TIME);
+    requests::append_simulated_metrics(&finished.outcome, trace, EXPERIMENT_ACTION_TIME, &mut rows);
+    let times = pods::simulated_pod_times(trace, EXPERIMENT_ACTION_TIME);
     let complete = most(times.iter().flat_map(|pod| [pod.deleting, pod.ready]).flatten());
     rows.seconds(Aspect::Course, "rollout complete", complete);
     rows.seconds(Aspect::Course, "old pods gone", most(times.iter().filter_map(|pod| pod.gone)));
-    pods::append_metrics(&times, MAX_SURGE, &mut rows);
+    pods::append_pod_lifecycle_metrics(&times, MAX_SURGE, &mut rows);
     rows
 }

@@ -10,7 +10,7 @@ const LOCAL_TRAFFIC_SCENARIO: (&str, &str) =
     ("public/balancer-local.toml", include_str!("../../../scenarios/public/balancer-local.toml"));
 
 /// A rolling restart behind an AWS Application Load Balancer.
-pub(super) static ALB_CASE: PublicCase = PublicCase {
+pub(super) static AWS_ALB_ROLLING_RESTART_CASE: PublicCase = PublicCase {
     name: "alb-restart",
     about: "A rolling restart behind an AWS Application Load Balancer, with a preStop hook of 5 s or 25 s",
     expected: "behind an AWS ALB, a rolling restart drops requests with a 5 s preStop hook, but not with a 25 s hook",
@@ -22,12 +22,12 @@ pub(super) static ALB_CASE: PublicCase = PublicCase {
         Variant { name: "25 s", overrides: &["app.web.pre_stop=\"25s\""] },
     ],
     seeds: 10,
-    figures: run_metrics,
+    figures: loss_and_outage_metrics,
     judge: judge_short_vs_long_prestop,
 };
 
 /// A rolling restart behind an AWS Network Load Balancer.
-pub(super) static NLB_CASE: PublicCase = PublicCase {
+pub(super) static AWS_NLB_ROLLING_RESTART_CASE: PublicCase = PublicCase {
     name: "nlb-restart",
     about: "A rolling restart behind an AWS Network Load Balancer, with a preStop hook of 60 s or 150 s",
     expected: "an AWS NLB takes two minutes to deregister a target, so the preStop hook must last at least that long",
@@ -39,13 +39,13 @@ pub(super) static NLB_CASE: PublicCase = PublicCase {
         Variant { name: "150 s", overrides: &[NLB_IP_OVERRIDE, "app.web.pre_stop=\"150s\""] },
     ],
     seeds: 10,
-    figures: run_metrics,
+    figures: loss_and_outage_metrics,
     judge: judge_short_vs_long_prestop,
 };
 const NLB_IP_OVERRIDE: &str = "app.web.load_balancer={ preset = \"nlb-ip\", readiness_gate = true }";
 
 /// Replacement of the only pod behind a Google Cloud Application Load Balancer (GKE Ingress).
-pub(super) static GOOGLE_HTTP_CASE: PublicCase = PublicCase {
+pub(super) static GKE_INGRESS_POD_REPLACEMENT_CASE: PublicCase = PublicCase {
     name: "google-http-restart",
     about: "The only replica behind a GKE Ingress is replaced, and the replacement pod becomes Ready before the load \
          balancer considers it healthy",
@@ -61,12 +61,14 @@ pub(super) static GOOGLE_HTTP_CASE: PublicCase = PublicCase {
         ],
     }],
     seeds: 10,
-    figures: run_metrics,
-    judge: |samples| judge_within_factor_two(&samples[0], OUTAGE_INDEX, 15.0, 20.0, "of HTTP 502 responses"),
+    figures: loss_and_outage_metrics,
+    judge: |samples| {
+        judge_within_factor_two(&samples[0], OUTAGE_SECS_METRIC_INDEX, 15.0, 20.0, "of HTTP 502 responses")
+    },
 };
 
 /// A node loses its only backend pod behind a Google Cloud passthrough Network Load Balancer.
-pub(super) static GOOGLE_PASSTHROUGH_CASE: PublicCase = PublicCase {
+pub(super) static GCP_PASSTHROUGH_NLB_CASE: PublicCase = PublicCase {
     name: "google-local",
     about: "One of two nodes loses its only backend pod behind a Google Cloud passthrough Network Load Balancer, with \
          externalTrafficPolicy: Local",
@@ -84,12 +86,14 @@ pub(super) static GOOGLE_PASSTHROUGH_CASE: PublicCase = PublicCase {
         ],
     }],
     seeds: 10,
-    figures: run_metrics,
-    judge: |samples| judge_within_factor_two(&samples[0], AT_RISK_INDEX, 17.0, 17.0, "of connection failures"),
+    figures: loss_and_outage_metrics,
+    judge: |samples| {
+        judge_within_factor_two(&samples[0], SECS_AT_RISK_METRIC_INDEX, 17.0, 17.0, "of connection failures")
+    },
 };
 
 /// Node drains behind an Azure Standard Load Balancer.
-pub(super) static AZURE_CASE: PublicCase = PublicCase {
+pub(super) static AZURE_LB_NODE_DRAIN_CASE: PublicCase = PublicCase {
     name: "azure-local",
     about: "All worker nodes are drained one at a time behind an Azure Standard Load Balancer, with \
          externalTrafficPolicy: Local",
@@ -110,18 +114,20 @@ pub(super) static AZURE_CASE: PublicCase = PublicCase {
         ],
     }],
     seeds: 10,
-    figures: run_metrics,
-    judge: |samples| judge_within_factor_two(&samples[0], CLIENT_FAILURES_INDEX, 13.0, 13.0, "of failed requests"),
+    figures: loss_and_outage_metrics,
+    judge: |samples| {
+        judge_within_factor_two(&samples[0], CLIENT_FAILURES_METRIC_INDEX, 13.0, 13.0, "of failed requests")
+    },
 };
 
-const LOST_INDEX: usize = 0;
-const AT_RISK_INDEX: usize = 1;
-const OUTAGE_INDEX: usize = 2;
-const CLIENT_FAILURES_INDEX: usize = 3;
+const LOST_REQUESTS_METRIC_INDEX: usize = 0;
+const SECS_AT_RISK_METRIC_INDEX: usize = 1;
+const OUTAGE_SECS_METRIC_INDEX: usize = 2;
+const CLIENT_FAILURES_METRIC_INDEX: usize = 3;
 
 /// Returns the requests lost, the seconds at risk of dropping requests, the longest total outage in seconds, and the
 /// failures that a client sending one request per second would count.
-fn run_metrics(finished: &Finished) -> Vec<f64> {
+fn loss_and_outage_metrics(finished: &Finished) -> Vec<f64> {
     let requests = &finished.outcome.requests;
     let missed = requests.lost as f64 / requests.sent.max(1) as f64 * finished.outcome.sim_seconds;
     vec![requests.lost as f64, requests.exposed_s, requests.longest_outage_s, missed]
@@ -136,12 +142,13 @@ fn judge_short_vs_long_prestop(samples: &[Sample]) -> Judged {
             "with a {} preStop hook, {:.0} requests are lost over {:.0} s (medians); with a {} hook, {:.0} are lost \
              across all runs",
             short.variant,
-            short.median(LOST_INDEX),
-            short.median(AT_RISK_INDEX),
+            short.median(LOST_REQUESTS_METRIC_INDEX),
+            short.median(SECS_AT_RISK_METRIC_INDEX),
             long.variant,
-            long.total(LOST_INDEX)
+            long.total(LOST_REQUESTS_METRIC_INDEX)
         ),
-        fits: short.count_above(LOST_INDEX, 0.0) == short.runs.len() && long.total(LOST_INDEX) == 0.0,
+        fits: short.count_above(LOST_REQUESTS_METRIC_INDEX, 0.0) == short.runs.len()
+            && long.total(LOST_REQUESTS_METRIC_INDEX) == 0.0,
         why: "every run loses requests with the shorter preStop hook, and no run does with the longer hook".to_owned(),
     }
 }
@@ -173,8 +180,8 @@ mod tests {
     #[test]
     fn a_median_twice_the_reported_value_passes_and_a_larger_one_fails() {
         let sample = |value| Sample { variant: "plain", runs: vec![vec![value]] };
-        assert!(judge_within_factor_two(&sample(26.0), LOST_INDEX, 13.0, 13.0, "").fits);
-        assert!(!judge_within_factor_two(&sample(27.0), LOST_INDEX, 13.0, 13.0, "").fits);
-        assert!(!judge_within_factor_two(&sample(6.0), LOST_INDEX, 13.0, 13.0, "").fits);
+        assert!(judge_within_factor_two(&sample(26.0), LOST_REQUESTS_METRIC_INDEX, 13.0, 13.0, "").fits);
+        assert!(!judge_within_factor_two(&sample(27.0), LOST_REQUESTS_METRIC_INDEX, 13.0, 13.0, "").fits);
+        assert!(!judge_within_factor_two(&sample(6.0), LOST_REQUESTS_METRIC_INDEX, 13.0, 13.0, "").fits);
     }
 }

@@ -9,10 +9,10 @@ use crate::world::messages::fact::{Fact, Loss};
 /// (100 s), deregistration (5 s) and a 5 s margin for operations in flight.
 const MAX_SECS_TO_OUTAGE: f64 = 110.0;
 /// The outage must last until the end of the run, with this tolerance in seconds.
-const TOLERANCE_SECS: f64 = 1.0;
+const OUTAGE_END_TOLERANCE_SECS: f64 = 1.0;
 
 /// Cordoning all ingress nodes causes an outage on Kubernetes 1.18, but not on 1.19.
-pub(super) static CASE: PublicCase = PublicCase {
+pub(super) static CORDONED_INGRESS_NODES_CASE: PublicCase = PublicCase {
     name: "cordon-ingress",
     about: "All ingress nodes are cordoned but not drained while external clients connect through a load balancer, on \
          Kubernetes 1.18 and 1.19",
@@ -27,13 +27,13 @@ pub(super) static CASE: PublicCase = PublicCase {
         Variant { name: "1.19", overrides: &["cluster.version.from=\"1.19.4\"", "cluster.version.to=\"1.19.4\""] },
     ],
     seeds: 10,
-    figures: run_metrics,
-    judge: compare_with_report,
+    figures: outage_after_cordon_metrics,
+    judge: compare_with_published_report,
 };
 
 /// Returns the seconds from the last cordon to the first request lost for lack of a target, the seconds from then to
 /// the end of the run, the longest outage in seconds, and the number of requests lost.
-fn run_metrics(finished: &Finished) -> Vec<f64> {
+fn outage_after_cordon_metrics(finished: &Finished) -> Vec<f64> {
     let requests = &finished.outcome.requests;
     let cordoned = last_event_secs(finished, |fact| matches!(fact, Fact::NodeCordoned { unschedulable: true, .. }));
     // Count only losses with no target. In-flight requests are also cut when a single node is deregistered, even if
@@ -47,11 +47,11 @@ fn run_metrics(finished: &Finished) -> Vec<f64> {
     vec![first - cordoned, end - first, requests.longest_outage_s, requests.lost as f64]
 }
 
-fn compare_with_report(samples: &[Sample]) -> Judged {
+fn compare_with_published_report(samples: &[Sample]) -> Judged {
     let (old, new) = (&samples[0], &samples[1]);
     let (soonest, latest) = old.range(0);
     let pairs = old.runs.iter().map(|run| (run[1], run[2]));
-    let whole = pairs.fold(true, |whole, (left, outage)| whole && outage >= left - TOLERANCE_SECS);
+    let whole = pairs.fold(true, |whole, (left, outage)| whole && outage >= left - OUTAGE_END_TOLERANCE_SECS);
     Judged {
         simulated: format!(
             "1.18: all requests fail, starting {soonest:.0} to {latest:.0} s after the last cordon and lasting {:.1} \

@@ -10,7 +10,7 @@ use crate::world::messages::fact::Fact;
 const WORKER_COUNT: f64 = 3.0;
 
 /// The drain deadlocks, and the simulator must report a stall caused by a PodDisruptionBudget.
-pub(super) static CASE: PublicCase = PublicCase {
+pub(super) static PDB_DRAIN_DEADLOCK_CASE: PublicCase = PublicCase {
     name: "drain-deadlock",
     about: "Three worker nodes are cordoned at once and drained; two workloads each have two replicas and a \
          PodDisruptionBudget with minAvailable: 1",
@@ -23,13 +23,13 @@ pub(super) static CASE: PublicCase = PublicCase {
     scenario: ("public/drain-deadlock.toml", include_str!("../../../scenarios/public/drain-deadlock.toml")),
     variants: DEFAULT_VARIANTS,
     seeds: 10,
-    figures: run_metrics,
-    judge: compare_with_report,
+    figures: stalled_drain_metrics,
+    judge: compare_with_published_report,
 };
 
 /// Returns whether the upgrade stalled and whether a PodDisruptionBudget blocked it (each 0 or 1), the number of
 /// cordons, and the minutes until the stall was detected.
-fn run_metrics(finished: &Finished) -> Vec<f64> {
+fn stalled_drain_metrics(finished: &Finished) -> Vec<f64> {
     let upgrade = &finished.outcome.upgrade;
     let flag = |so: bool| f64::from(u8::from(so));
     let cordons = trace_records(finished)
@@ -44,7 +44,7 @@ fn run_metrics(finished: &Finished) -> Vec<f64> {
     ]
 }
 
-fn compare_with_report(samples: &[Sample]) -> Judged {
+fn compare_with_published_report(samples: &[Sample]) -> Judged {
     let sample = &samples[0];
     let all = |figure: usize, value: f64| sample.all_within(figure, value, value);
     let (soonest, latest) = sample.range(3);

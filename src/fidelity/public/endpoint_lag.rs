@@ -8,7 +8,7 @@ use crate::sim::Finished;
 const LOST_FRACTION_RANGE: (f64, f64) = (0.001, 0.005);
 
 /// A rolling update loses about 0.25% of requests without a preStop hook, and none with one.
-pub(super) static CASE: PublicCase = PublicCase {
+pub(super) static ENDPOINT_PROPAGATION_LAG_CASE: PublicCase = PublicCase {
     name: "endpoint-lag",
     about: "200,000 requests are sent during a rolling update of a server that finishes in-flight requests, with and \
          without a preStop hook",
@@ -24,16 +24,16 @@ pub(super) static CASE: PublicCase = PublicCase {
         Variant { name: "preStop 5 s", overrides: &["app.web.pre_stop=\"5s\""] },
     ],
     seeds: 20,
-    figures: run_metrics,
-    judge: compare_with_report,
+    figures: sent_and_lost_request_counts,
+    judge: compare_with_published_report,
 };
 
 /// Returns the numbers of requests sent and lost.
-fn run_metrics(finished: &Finished) -> Vec<f64> {
+fn sent_and_lost_request_counts(finished: &Finished) -> Vec<f64> {
     vec![finished.outcome.requests.sent as f64, finished.outcome.requests.lost as f64]
 }
 
-fn compare_with_report(samples: &[Sample]) -> Judged {
+fn compare_with_published_report(samples: &[Sample]) -> Judged {
     let (without, with) = (&samples[0], &samples[1]);
     let (share, (low, high)) = (without.total(1) / without.total(0), LOST_FRACTION_RANGE);
     let (least, most) = without.range(1);

@@ -9,10 +9,10 @@ use crate::world::messages::fact::{Fact, Loss};
 /// Accepted range for the fraction of requests that fail with a connection reset.
 const RESET_FRACTION_RANGE: (f64, f64) = (0.000_1, 0.000_5);
 /// Connections per pod, inferred from the reported resets, and the factor by which simulated resets may differ.
-const CONNECTIONS_PER_POD: (f64, f64) = (52.0, 2.0);
+const CONNECTIONS_PER_POD_AND_TOLERANCE: (f64, f64) = (52.0, 2.0);
 
 /// Exiting immediately on SIGTERM resets about 52 keep-alive connections per pod.
-pub(super) static CASE: PublicCase = PublicCase {
+pub(super) static KEEP_ALIVE_RESET_ON_EXIT_CASE: PublicCase = PublicCase {
     name: "keep-alive-exit",
     about: "Two replicas that serve 3,800 requests/s over keep-alive connections are replaced; the process exits \
          immediately on SIGTERM",
@@ -23,12 +23,12 @@ pub(super) static CASE: PublicCase = PublicCase {
     scenario: ("public/keep-alive-exit.toml", include_str!("../../../scenarios/public/keep-alive-exit.toml")),
     variants: DEFAULT_VARIANTS,
     seeds: 20,
-    figures: run_metrics,
-    judge: compare_with_report,
+    figures: connection_reset_metrics,
+    judge: compare_with_published_report,
 };
 
 /// Returns the numbers of requests sent, reset and refused, and the number of pods terminated.
-fn run_metrics(finished: &Finished) -> Vec<f64> {
+fn connection_reset_metrics(finished: &Finished) -> Vec<f64> {
     let requests = &finished.outcome.requests;
     let lost = |loss: Loss| requests.by_cause.get(loss.name()).copied().unwrap_or(0) as f64;
     let gone =
@@ -36,11 +36,11 @@ fn run_metrics(finished: &Finished) -> Vec<f64> {
     vec![requests.sent as f64, lost(Loss::Reset), lost(Loss::Refused), gone as f64]
 }
 
-fn compare_with_report(samples: &[Sample]) -> Judged {
+fn compare_with_published_report(samples: &[Sample]) -> Judged {
     let sample = &samples[0];
     let share = sample.total(1) / sample.total(0);
     let each = sample.total(1) / sample.total(3);
-    let ((low, high), (connections, factor)) = (RESET_FRACTION_RANGE, CONNECTIONS_PER_POD);
+    let ((low, high), (connections, factor)) = (RESET_FRACTION_RANGE, CONNECTIONS_PER_POD_AND_TOLERANCE);
     Judged {
         simulated: format!(
             "{:.0} connection resets (median) in {:.0} requests ({:.4}%), {each:.0} per terminated pod; another \

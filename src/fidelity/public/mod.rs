@@ -4,15 +4,15 @@
 //! run, and a function that decides whether those figures match the source. If the source omits a parameter, `assumed`
 //! gives the value used, and says whether the result depends on it.
 
-mod api_cut;
+mod api_partition;
 mod cloud_balancers;
 mod cordon_ingress;
 mod drain_deadlock;
-mod drain_table;
 mod endpoint_lag;
+mod gke_drain_measurements;
+mod hung_api_server;
 mod keep_alive_exit;
 mod node_loss;
-mod pinned_master;
 mod prestop_grace;
 mod sample;
 mod sandbox_crash;
@@ -30,24 +30,24 @@ pub static PUBLIC: &[&PublicCase] = &[
     &node_loss::TIMEOUT_EVICTION_CASE,
     &node_loss::TAINT_EVICTION_CASE,
     &node_loss::TAINT_EVICTION_1_32_CASE,
-    &sandbox_crash::CASE,
-    &keep_alive_exit::CASE,
-    &endpoint_lag::CASE,
-    &prestop_grace::CASE,
-    &pinned_master::CASE,
-    &cordon_ingress::CASE,
-    &cloud_balancers::ALB_CASE,
-    &cloud_balancers::NLB_CASE,
-    &cloud_balancers::GOOGLE_PASSTHROUGH_CASE,
-    &cloud_balancers::GOOGLE_HTTP_CASE,
-    &cloud_balancers::AZURE_CASE,
-    &drain_deadlock::CASE,
-    &drain_table::ONE_REPLICA_CASE,
-    &drain_table::NO_PRESTOP_CASE,
-    &drain_table::PRESTOP_CASE,
-    &api_cut::LONG_LEASE_CASE,
-    &api_cut::DEFAULT_LEASE_CASE,
-    &api_cut::CLIENTS_ONLY_CASE,
+    &sandbox_crash::POD_SANDBOX_CRASH_CASE,
+    &keep_alive_exit::KEEP_ALIVE_RESET_ON_EXIT_CASE,
+    &endpoint_lag::ENDPOINT_PROPAGATION_LAG_CASE,
+    &prestop_grace::PRESTOP_VS_GRACE_PERIOD_CASE,
+    &hung_api_server::HUNG_API_SERVER_CASE,
+    &cordon_ingress::CORDONED_INGRESS_NODES_CASE,
+    &cloud_balancers::AWS_ALB_ROLLING_RESTART_CASE,
+    &cloud_balancers::AWS_NLB_ROLLING_RESTART_CASE,
+    &cloud_balancers::GCP_PASSTHROUGH_NLB_CASE,
+    &cloud_balancers::GKE_INGRESS_POD_REPLACEMENT_CASE,
+    &cloud_balancers::AZURE_LB_NODE_DRAIN_CASE,
+    &drain_deadlock::PDB_DRAIN_DEADLOCK_CASE,
+    &gke_drain_measurements::DRAIN_ONLY_REPLICA_CASE,
+    &gke_drain_measurements::DRAIN_WITHOUT_PRESTOP_CASE,
+    &gke_drain_measurements::DRAIN_WITH_PRESTOP_CASE,
+    &api_partition::ETCD_OUTAGE_LONG_LEASE_CASE,
+    &api_partition::ETCD_OUTAGE_DEFAULT_LEASE_CASE,
+    &api_partition::API_CLIENT_PARTITION_CASE,
 ];
 
 /// A published measurement, and how to reproduce it in the simulator.
@@ -93,7 +93,7 @@ pub struct Judged {
     pub simulated: String,
     /// Whether the simulated results match the published report.
     pub fits: bool,
-    /// The acceptance criterion, in words.
+    /// The criterion that the simulated results must meet to match the published report, in words.
     pub why: String,
 }
 

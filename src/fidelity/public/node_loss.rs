@@ -6,12 +6,14 @@ use super::{DEFAULT_VARIANTS, Judged, PublicCase, Sample, Variant};
 use crate::sim::Finished;
 use crate::world::messages::fact::Fact;
 
-const SCENARIO: (&str, &str) = ("public/node-loss.toml", include_str!("../../../scenarios/public/node-loss.toml"));
-const SOURCE: &str = "Vayghan et al., arXiv 1901.04946, node failure with the default configuration (outage 300.852 s)";
+const SCENARIO_PATH_AND_TOML: (&str, &str) =
+    ("public/node-loss.toml", include_str!("../../../scenarios/public/node-loss.toml"));
+const NODE_FAILURE_OUTAGE_SOURCE: &str =
+    "Vayghan et al., arXiv 1901.04946, node failure with the default configuration (outage 300.852 s)";
 const ASSUMPTION_NOTE: &str = "the simulation assumes that the replacement pod's image is already on its node and that \
                        its process starts listening within 2 s";
 /// Fraction by which each run's outage may fall outside the expected range.
-const TOLERANCE: f64 = 0.05;
+const OUTAGE_TOLERANCE_FRACTION: f64 = 0.05;
 
 /// Eviction after `--pod-eviction-timeout`, up to Kubernetes 1.12.
 pub(super) static TIMEOUT_EVICTION_CASE: PublicCase = PublicCase {
@@ -19,13 +21,13 @@ pub(super) static TIMEOUT_EVICTION_CASE: PublicCase = PublicCase {
     about: "The node that runs the only replica loses power, and the pod is evicted after --pod-eviction-timeout \
          (Kubernetes 1.12)",
     expected: "a 300.9 s outage after a node fails: 5 min from its last heartbeat until eviction, plus pod startup",
-    source: SOURCE,
+    source: NODE_FAILURE_OUTAGE_SOURCE,
     assumed: ASSUMPTION_NOTE,
-    scenario: SCENARIO,
+    scenario: SCENARIO_PATH_AND_TOML,
     variants: DEFAULT_VARIANTS,
     seeds: 20,
-    figures: run_metrics,
-    judge: |samples| compare_with_report(samples, 300.9, 300.9),
+    figures: pod_replacement_time_metrics,
+    judge: |samples| compare_with_published_outage(samples, 300.9, 300.9),
 };
 
 /// Taint-based eviction, from Kubernetes 1.13.
@@ -40,7 +42,7 @@ pub(super) static TAINT_EVICTION_CASE: PublicCase = PublicCase {
         name: "1.31",
         overrides: &["cluster.version.from=\"1.31.2\"", "cluster.version.to=\"1.31.2\""],
     }],
-    judge: |samples| compare_with_report(samples, 340.0, 350.0),
+    judge: |samples| compare_with_published_outage(samples, 340.0, 350.0),
     ..TIMEOUT_EVICTION_CASE
 };
 
@@ -56,12 +58,12 @@ pub(super) static TAINT_EVICTION_1_32_CASE: PublicCase = PublicCase {
         name: "1.32",
         overrides: &["cluster.version.from=\"1.32.2\"", "cluster.version.to=\"1.32.2\""],
     }],
-    judge: |samples| compare_with_report(samples, 350.0, 360.0),
+    judge: |samples| compare_with_published_outage(samples, 350.0, 360.0),
     ..TIMEOUT_EVICTION_CASE
 };
 
 /// Returns the seconds from the power loss until a replacement pod is Ready.
-fn run_metrics(finished: &Finished) -> Vec<f64> {
+fn pod_replacement_time_metrics(finished: &Finished) -> Vec<f64> {
     let Some(trace) = &finished.trace else { return vec![f64::NAN] };
     let from = first_fault_secs(finished);
     let back = first_event_secs(
@@ -72,8 +74,9 @@ fn run_metrics(finished: &Finished) -> Vec<f64> {
     vec![back - from]
 }
 
-fn compare_with_report(samples: &[Sample], low: f64, high: f64) -> Judged {
-    let (least, most) = (low * (1.0 - TOLERANCE), high * (1.0 + TOLERANCE));
+fn compare_with_published_outage(samples: &[Sample], min_outage_secs: f64, max_outage_secs: f64) -> Judged {
+    let (least, most) =
+        (min_outage_secs * (1.0 - OUTAGE_TOLERANCE_FRACTION), max_outage_secs * (1.0 + OUTAGE_TOLERANCE_FRACTION));
     let sample = &samples[0];
     let (median, (shortest, longest)) = (sample.median(0), sample.range(0));
     Judged {

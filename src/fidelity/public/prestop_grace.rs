@@ -4,7 +4,7 @@ use super::{Judged, PublicCase, Sample, Variant};
 use crate::sim::Finished;
 
 /// Requests are lost only if the termination grace period is shorter than the preStop hook.
-pub(super) static CASE: PublicCase = PublicCase {
+pub(super) static PRESTOP_VS_GRACE_PERIOD_CASE: PublicCase = PublicCase {
     name: "prestop-grace",
     about: "Pods behind an external load balancer have a 40 s preStop hook and a termination grace period of 30 \
          s or 50 s",
@@ -20,16 +20,16 @@ pub(super) static CASE: PublicCase = PublicCase {
         Variant { name: "grace 50 s", overrides: &[] },
     ],
     seeds: 20,
-    figures: run_metrics,
-    judge: compare_with_report,
+    figures: sent_and_lost_request_counts,
+    judge: compare_with_published_report,
 };
 
 /// Returns the numbers of requests sent and lost.
-fn run_metrics(finished: &Finished) -> Vec<f64> {
+fn sent_and_lost_request_counts(finished: &Finished) -> Vec<f64> {
     vec![finished.outcome.requests.sent as f64, finished.outcome.requests.lost as f64]
 }
 
-fn compare_with_report(samples: &[Sample]) -> Judged {
+fn compare_with_published_report(samples: &[Sample]) -> Judged {
     let (short, long) = (&samples[0], &samples[1]);
     Judged {
         simulated: format!(

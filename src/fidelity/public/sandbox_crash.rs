@@ -6,10 +6,10 @@ use crate::sim::Finished;
 use crate::world::messages::fact::Fact;
 
 /// The reported outage and the deviation allowed in each run, both in seconds.
-const REPORTED_OUTAGE_SECS: (f64, f64) = (32.0, 3.0);
+const REPORTED_OUTAGE_AND_TOLERANCE_SECS: (f64, f64) = (32.0, 3.0);
 
 /// A sandbox crash causes a 32 s outage, most of it the termination grace period.
-pub(super) static CASE: PublicCase = PublicCase {
+pub(super) static POD_SANDBOX_CRASH_CASE: PublicCase = PublicCase {
     name: "sigterm-ignored",
     about: "The pod sandbox of the only replica crashes; the process ignores SIGTERM and the termination grace period \
          is 30 s",
@@ -21,20 +21,20 @@ pub(super) static CASE: PublicCase = PublicCase {
     scenario: ("public/sandbox-crash.toml", include_str!("../../../scenarios/public/sandbox-crash.toml")),
     variants: DEFAULT_VARIANTS,
     seeds: 20,
-    figures: run_metrics,
-    judge: compare_with_report,
+    figures: crash_recovery_time_metrics,
+    judge: compare_with_published_report,
 };
 
 /// Returns the seconds from the crash until the pod becomes unready, and until it is Ready again.
-fn run_metrics(finished: &Finished) -> Vec<f64> {
+fn crash_recovery_time_metrics(finished: &Finished) -> Vec<f64> {
     let from = first_fault_secs(finished);
     let unready = first_event_secs(finished, from, |fact| matches!(fact, Fact::PodReady { ready: false, .. }));
     let ready = first_event_secs(finished, unready, |fact| matches!(fact, Fact::PodReady { ready: true, .. }));
     vec![unready - from, ready - from]
 }
 
-fn compare_with_report(samples: &[Sample]) -> Judged {
-    let (sample, (measured, off)) = (&samples[0], REPORTED_OUTAGE_SECS);
+fn compare_with_published_report(samples: &[Sample]) -> Judged {
+    let (sample, (measured, off)) = (&samples[0], REPORTED_OUTAGE_AND_TOLERANCE_SECS);
     let (low, high) = sample.range(1);
     Judged {
         simulated: format!(

@@ -23,11 +23,11 @@ const CNI_PLUGINS: [&str; 11] = [
 ];
 /// The namespace and name of the Service of cluster DNS in Kubernetes and in OpenShift.
 const DNS_SERVICES: [(&str, &str); 2] = [("kube-system", "kube-dns"), ("openshift-dns", "dns-default")];
-/// The label of the Service of cluster DNS in distributions that give it another name.
-const DNS_LABEL: (&str, &str) = ("k8s-app", "kube-dns");
+/// The label that identifies the cluster DNS Service in distributions where it is not named `kube-dns`.
+const CLUSTER_DNS_SERVICE_LABEL: (&str, &str) = ("k8s-app", "kube-dns");
 
 /// Sets `addon` on kube-proxy, the CNI plugin and the DNS servers.
-pub(in crate::import) fn add_addon_keys<'a>(
+pub(in crate::import) fn mark_network_addon_workloads<'a>(
     apps: &mut [App<'a>],
     services: &[Service<'a>],
     lookup: &ObjectIndex<'a>,
@@ -37,7 +37,7 @@ pub(in crate::import) fn add_addon_keys<'a>(
         .iter()
         .position(|app| is_cni_plugin(app) && kube_proxy_replacement_setting(app, lookup, profiles).is_some());
     for (index, app) in apps.iter_mut().enumerate() {
-        let spot = app.object.at.get("metadata.name").unwrap_or(app.object.at).location();
+        let spot = app.object.yaml.get("metadata.name").unwrap_or(app.object.yaml).location();
         if replacement == Some(index) {
             app.table.add_from_input(
                 "addon",
@@ -46,26 +46,26 @@ pub(in crate::import) fn add_addon_keys<'a>(
             );
         } else if is_cni_plugin(app) {
             app.table.add_from_input("addon", "\"cni\"", spot);
-        } else if is_host_daemon(app) && app.object.name == "kube-proxy" && replacement.is_none() {
+        } else if is_host_network_daemon_set(app) && app.object.name == "kube-proxy" && replacement.is_none() {
             app.table.add_from_input("addon", "\"kube-proxy\"", spot);
         }
     }
     for service in services.iter().filter(|service| is_cluster_dns(service)) {
         for &index in &service.apps {
             if live::has_ready_pod(&apps[index]) && !apps[index].table.has_key("addon") {
-                apps[index].table.add_from_input("addon", "\"dns\"", service.object.at.location());
+                apps[index].table.add_from_input("addon", "\"dns\"", service.object.yaml.location());
             }
         }
     }
 }
 
-fn is_host_daemon(app: &App<'_>) -> bool {
-    app.shape == WorkloadKind::DaemonSet && app.pod.is_true_at("hostNetwork")
+fn is_host_network_daemon_set(app: &App<'_>) -> bool {
+    app.workload_kind == WorkloadKind::DaemonSet && app.pod_spec.is_true_at("hostNetwork")
 }
 
 fn is_cni_plugin(app: &App<'_>) -> bool {
-    let mut tolerations = app.pod.items_at("tolerations");
-    is_host_daemon(app)
+    let mut tolerations = app.pod_spec.items_at("tolerations");
+    is_host_network_daemon_set(app)
         && CNI_PLUGINS.contains(&app.object.name)
         && tolerations.any(|at| at.text_at("operator") == Some("Exists") && at.field("key").is_none())
 }
@@ -73,14 +73,19 @@ fn is_cni_plugin(app: &App<'_>) -> bool {
 /// The location of the setting that makes a CNI plugin replace kube-proxy, if it is turned on.
 fn kube_proxy_replacement_setting(app: &App<'_>, lookup: &ObjectIndex<'_>, profiles: &Profiles) -> Option<Location> {
     let (_, switch) = profiles.find_network_setting(app, |rule| rule.replaces_kube_proxy.as_ref())?;
-    let at = lookup.get("ConfigMap", app.object.namespace, &switch.config_map)?.at.field("data")?.field(&switch.key)?;
-    switch.values.iter().any(|pattern| at.text().is_some_and(|value| pattern.fits(value))).then(|| at.location())
+    let at =
+        lookup.get("ConfigMap", app.object.namespace, &switch.config_map)?.yaml.field("data")?.field(&switch.key)?;
+    switch
+        .enabling_values
+        .iter()
+        .any(|pattern| at.text().is_some_and(|value| pattern.fits(value)))
+        .then(|| at.location())
 }
 
 /// Whether this is the Service whose address pods have as their name server.
 pub(super) fn is_cluster_dns(service: &Service<'_>) -> bool {
     let object = &service.object;
-    let is_labelled = object.namespace == "kube-system" && object.labels().contains(&DNS_LABEL);
+    let is_labelled = object.namespace == "kube-system" && object.labels().contains(&CLUSTER_DNS_SERVICE_LABEL);
     (is_labelled || DNS_SERVICES.contains(&(object.namespace, object.name))) && service.has_port("53")
 }
 
@@ -88,5 +93,5 @@ pub(super) fn is_cluster_dns(service: &Service<'_>) -> bool {
 pub(super) fn has_node_local_dns(apps: &[App<'_>], profiles: &Profiles) -> bool {
     let is_cache =
         |app| profiles.find_network_setting(app, |rule| rule.role.filter(|it| *it == NetworkRole::DnsCache)).is_some();
-    apps.iter().any(|app| app.shape == WorkloadKind::DaemonSet && is_cache(app))
+    apps.iter().any(|app| app.workload_kind == WorkloadKind::DaemonSet && is_cache(app))
 }

@@ -12,28 +12,29 @@ use crate::import::tables::{ScenarioTable, toml_string};
 use crate::import::tree::{Location, YamlRef};
 
 /// Labels that Cilium's service selectors can use for a Service's namespace and name.
-const NAMESPACE_LABEL: &str = "io.kubernetes.service.namespace";
-const NAME_LABEL: &str = "io.kubernetes.service.name";
+const CILIUM_SERVICE_NAMESPACE_LABEL: &str = "io.kubernetes.service.namespace";
+const CILIUM_SERVICE_NAME_LABEL: &str = "io.kubernetes.service.name";
 
-/// A product that announces addresses in this cluster.
+/// A product, such as MetalLB, that announces LoadBalancer addresses on this cluster's layer 2 network.
 struct ActiveL2Announcer<'p, 'a> {
     announcer: &'p L2Announcer,
-    /// The policy objects that turn announcements on, or else the ConfigMap that does.
+    /// The policy objects that enable layer 2 announcements, or else the ConfigMap that enables them.
     policies: Vec<Object<'a>>,
-    /// The scenario keys that are the same for all of its Services.
-    keys: ScenarioTable,
+    /// The scenario settings shared by all Services whose addresses this product announces.
+    shared_settings: ScenarioTable,
 }
 
-/// The products that announce addresses in this cluster.
+/// The products, such as MetalLB, that announce LoadBalancer addresses on this cluster's layer 2 network.
 pub(super) struct L2Announcers<'p, 'a>(Vec<ActiveL2Announcer<'p, 'a>>);
 
 impl<'p, 'a> L2Announcers<'p, 'a> {
     pub(super) fn new(apps: &[App<'a>], lookup: &ObjectIndex<'a>, profiles: &'p Profiles) -> L2Announcers<'p, 'a> {
         let activate = |(profile, announcer): (&Profile, &'p L2Announcer)| {
             let speaker = profile
-                .find_workload_with_role(apps, NetworkRole::Speaker)
-                .filter(|it| it.shape == WorkloadKind::DaemonSet);
-            let is_enabled = |it: &Object<'_>| announcer.enabled_by.as_ref().is_none_or(|path| it.at.is_true_at(path));
+                .find_workload_with_role(apps, NetworkRole::L2Speaker)
+                .filter(|it| it.workload_kind == WorkloadKind::DaemonSet);
+            let is_enabled =
+                |it: &Object<'_>| announcer.enabled_field_path.as_ref().is_none_or(|path| it.yaml.is_true_at(path));
             let mut policies: Vec<Object<'a>> = lookup.all_of_kind(&announcer.policy_kind).filter(is_enabled).collect();
             policies.extend(
                 speaker.filter(|_| policies.is_empty()).and_then(|it| config_map_enabling_l2(announcer, it, lookup)),
@@ -42,21 +43,21 @@ impl<'p, 'a> L2Announcers<'p, 'a> {
             keys.add_from_input(
                 "l2_announcement.preset",
                 toml_string(&announcer.preset),
-                policies.first()?.at.location(),
+                policies.first()?.yaml.location(),
             );
             speaker.iter().for_each(|speaker| add_l2_speaker_settings(&mut keys, announcer, speaker));
             announcer.lease.iter().for_each(|lease| add_l2_failover_time_setting(&mut keys, lease, lookup));
-            Some(ActiveL2Announcer { announcer, policies, keys })
+            Some(ActiveL2Announcer { announcer, policies, shared_settings: keys })
         };
         L2Announcers(profiles.l2_announcers().filter_map(activate).collect())
     }
 
     /// The scenario keys for the announcement of a LoadBalancer Service's address, if it is announced.
     pub(super) fn l2_settings_for_service(&self, service: &Object<'_>) -> Option<ScenarioTable> {
-        self.0.iter().find_map(|ActiveL2Announcer { announcer, policies, keys }| {
+        self.0.iter().find_map(|ActiveL2Announcer { announcer, policies, shared_settings: keys }| {
             let policy = policies.iter().find(|policy| policy_announces_service(announcer, policy, service))?;
             let mut keys = keys.clone();
-            if let Some(at) = announcer.node_selector.as_ref().and_then(|path| policy.at.get(path)) {
+            if let Some(at) = announcer.node_selector_path.as_ref().and_then(|path| policy.yaml.get(path)) {
                 let reason = "any node that runs workloads and a speaker is simulated as able to announce the address";
                 keys.add_unsupported_field(
                     &format!("node selector of {}", policy.display_name()),
@@ -69,37 +70,45 @@ impl<'p, 'a> L2Announcers<'p, 'a> {
     }
 }
 
-/// The ConfigMap beside the speaker that turns announcements on.
+/// Finds the ConfigMap that enables layer 2 announcements, in the namespace of the announcing workload `speaker`.
 fn config_map_enabling_l2<'a>(
     announcer: &L2Announcer,
     speaker: &App<'_>,
     lookup: &ObjectIndex<'a>,
 ) -> Option<Object<'a>> {
-    let wanted = announcer.config_text.as_deref()?;
+    let wanted = announcer.enabling_config_text.as_deref()?;
     let mut configs = lookup.all_of_kind("ConfigMap").filter(|config| config.namespace == speaker.object.namespace);
     configs.find(|config| {
-        let mut values = config.at.field("data").into_iter().flat_map(YamlRef::map_entries);
+        let mut values = config.yaml.field("data").into_iter().flat_map(YamlRef::map_entries);
         values.any(|(_, value)| value.text().is_some_and(|text| text.contains(wanted)))
     })
 }
 
 fn policy_announces_service(announcer: &L2Announcer, policy: &Object<'_>, service: &Object<'_>) -> bool {
-    let field = |path: &Option<String>| policy.at.get(path.as_ref()?);
-    let class = service.at.text_at("spec.loadBalancerClass");
+    let field = |path: &Option<String>| policy.yaml.get(path.as_ref()?);
+    let class = service.yaml.text_at("spec.loadBalancerClass");
     let pool = announcer.pool_annotations.iter().find_map(|name| service.annotation(name));
-    let pools: Vec<&str> =
-        field(&announcer.pools).into_iter().flat_map(YamlRef::list_items).filter_map(YamlRef::text).collect();
-    let labels = [service.labels(), vec![(NAMESPACE_LABEL, service.namespace), (NAME_LABEL, service.name)]].concat();
-    class.is_none_or(|class| announcer.classes.iter().any(|pattern| pattern.fits(class)))
+    let pools: Vec<&str> = field(&announcer.address_pools_path)
+        .into_iter()
+        .flat_map(YamlRef::list_items)
+        .filter_map(YamlRef::text)
+        .collect();
+    let labels = [
+        service.labels(),
+        vec![(CILIUM_SERVICE_NAMESPACE_LABEL, service.namespace), (CILIUM_SERVICE_NAME_LABEL, service.name)],
+    ]
+    .concat();
+    class.is_none_or(|class| announcer.load_balancer_classes.iter().any(|pattern| pattern.fits(class)))
         && pool.is_none_or(|pool| pools.is_empty() || pools.contains(&pool))
-        && field(&announcer.service_selector).is_none_or(|at| Selector::from_label_selector(at).fits(&labels))
+        && field(&announcer.service_selector_path).is_none_or(|at| Selector::from_label_selector(at).fits(&labels))
 }
 
-/// Names the speaker, and sets the keys that depend on its version.
+/// Sets `l2_speaker` to the workload that announces Service addresses, and adds the settings that depend on its image
+/// version.
 fn add_l2_speaker_settings(keys: &mut ScenarioTable, announcer: &L2Announcer, speaker: &App<'_>) {
-    keys.add_from_input("l2_speaker", toml_string(&speaker.name), speaker.object.at.location());
+    keys.add_from_input("l2_speaker", toml_string(&speaker.name), speaker.object.yaml.location());
     let Some((version, spot)) = speaker.containers().find_map(image_version) else { return };
-    for (key, since) in &announcer.since {
+    for (key, since) in &announcer.feature_min_versions {
         keys.add_from_input(&format!("l2_announcement.{key}"), version >= *since, spot);
     }
 }
@@ -112,9 +121,10 @@ fn image_version(container: YamlRef<'_>) -> Option<(Version, Location)> {
     Some((Version::new(numbers.next()??, numbers.next()??, numbers.next()??), at.location()))
 }
 
-/// Sets the failover time if the lease's timing is configured. A lease expires within one renewal of its duration.
+/// Sets the layer 2 failover time if the leader election lease is configured: the lease duration, plus or minus the
+/// renew deadline.
 fn add_l2_failover_time_setting(keys: &mut ScenarioTable, lease: &LeaseSettings, lookup: &ObjectIndex<'_>) {
-    let config = lookup.get_cluster_scoped("ConfigMap", &lease.config_map).and_then(|config| config.at.field("data"));
+    let config = lookup.get_cluster_scoped("ConfigMap", &lease.config_map).and_then(|config| config.yaml.field("data"));
     let given = |(key, _): &(String, Span)| config?.field(key);
     let value = |it: &(String, Span)| given(it).and_then(|at| span(at.text()?).ok()).unwrap_or(it.1);
     if let Some(at) = given(&lease.duration).or_else(|| given(&lease.renew_deadline)) {

@@ -10,13 +10,13 @@ use crate::import::objects::Object;
 use crate::import::tables::{Origin, ScenarioTable, Sourced, toml_seconds, toml_string};
 use crate::import::tree::{Location, YamlRef};
 
-pub(in crate::import) const AWS_PREFIX: &str = "service.beta.kubernetes.io/aws-load-balancer-";
-pub(in crate::import) const AZURE_PREFIX: &str = "service.beta.kubernetes.io/azure-load-balancer-";
-pub(in crate::import) const ALB_PREFIX: &str = "alb.ingress.kubernetes.io/";
+pub(in crate::import) const AWS_LB_ANNOTATION_PREFIX: &str = "service.beta.kubernetes.io/aws-load-balancer-";
+pub(in crate::import) const AZURE_LB_ANNOTATION_PREFIX: &str = "service.beta.kubernetes.io/azure-load-balancer-";
+pub(in crate::import) const ALB_ANNOTATION_PREFIX: &str = "alb.ingress.kubernetes.io/";
 /// Prefixes of the Service annotations that only one cloud understands.
 const CLOUD_ANNOTATION_PREFIXES: [(&str, Cloud); 5] = [
-    (AWS_PREFIX, Cloud::Aws),
-    (AZURE_PREFIX, Cloud::Azure),
+    (AWS_LB_ANNOTATION_PREFIX, Cloud::Aws),
+    (AZURE_LB_ANNOTATION_PREFIX, Cloud::Azure),
     ("networking.gke.io/load-balancer-type", Cloud::Google),
     ("cloud.google.com/load-balancer-type", Cloud::Google),
     ("cloud.google.com/l4-rbs", Cloud::Google),
@@ -28,21 +28,23 @@ pub(in crate::import) const READINESS_GATE_LABELS: [&str; 2] =
 /// The draining timeout of a Classic ELB that enables draining without setting one, in seconds; AWS's default.
 const ELB_DRAINING_SECONDS: u64 = 300;
 
-/// The health check keys of `load_balancer`. The per-cloud arrays below name the matching settings in the same order.
-pub(in crate::import) const CHECK_KEYS: [&str; 4] = ["interval", "timeout", "unhealthy_threshold", "healthy_threshold"];
+/// The health check keys of a scenario's `load_balancer` table. Each cloud's array of health check settings uses the
+/// same order.
+pub(in crate::import) const HEALTH_CHECK_SETTING_KEYS: [&str; 4] =
+    ["interval", "timeout", "unhealthy_threshold", "healthy_threshold"];
 /// The health check annotations of an AWS Service. Source: cloud-provider-aws `pkg/providers/v1/aws.go`.
-pub(in crate::import) const AWS_HEALTH_CHECKS: [&str; 4] =
+pub(in crate::import) const AWS_HEALTH_CHECK_ANNOTATIONS: [&str; 4] =
     ["healthcheck-interval", "healthcheck-timeout", "healthcheck-unhealthy-threshold", "healthcheck-healthy-threshold"];
 /// The health check annotations of an ALB Ingress. Source: aws-load-balancer-controller
 /// `docs/guide/ingress/annotations.md`.
-pub(in crate::import) const ALB_HEALTH_CHECKS: [&str; 4] = [
+pub(in crate::import) const ALB_HEALTH_CHECK_ANNOTATIONS: [&str; 4] = [
     "healthcheck-interval-seconds",
     "healthcheck-timeout-seconds",
     "unhealthy-threshold-count",
     "healthy-threshold-count",
 ];
 /// Fields of a BackendConfig's `healthCheck`.
-pub(in crate::import) const GOOGLE_HEALTH_CHECKS: [&str; 4] =
+pub(in crate::import) const GKE_HEALTH_CHECK_FIELDS: [&str; 4] =
     ["checkIntervalSec", "timeoutSec", "unhealthyThreshold", "healthyThreshold"];
 
 /// The target type of a load balancer, ordered by how likely it is to send requests to a terminating pod.
@@ -59,7 +61,7 @@ pub(super) struct LoadBalancer {
     preset: &'static str,
     targets: TargetType,
     /// The location of the Service or route that creates the load balancer.
-    spot: Location,
+    location: Location,
     /// The TOML lines that the load balancer adds to the workload's scenario table.
     table: ScenarioTable,
 }
@@ -70,7 +72,7 @@ impl LoadBalancer {
         let service = if targets == TargetType::Unknown { origin.clone() } else { Origin::Taken(location) };
         table.add_line("service", toml_string("LoadBalancer"), service);
         table.add_line("load_balancer.preset", toml_string(preset), origin);
-        LoadBalancer { preset, targets, spot: location, table }
+        LoadBalancer { preset, targets, location, table }
     }
 
     /// Creates a load balancer of unknown type, which is assumed to exist for `reason`.
@@ -81,7 +83,7 @@ impl LoadBalancer {
     /// The load balancer of a Service of type LoadBalancer or NodePort.
     pub(super) fn for_service(service: &Service<'_>, cloud: Option<&Sourced<Cloud>>) -> LoadBalancer {
         let object = &service.object;
-        let spot = object.at.get("spec.type").unwrap_or(object.at).location();
+        let spot = object.yaml.get("spec.type").unwrap_or(object.yaml).location();
         let is_local = local_traffic_policy(service).is_some();
         let mut balancer = match cloud_of_service(object, cloud) {
             _ if service.service_type() == "NodePort" => LoadBalancer::assumed_of_unknown_type(
@@ -100,9 +102,9 @@ impl LoadBalancer {
             }
             Some(Sourced { value: Cloud::Azure, origin }) => {
                 let mut balancer = LoadBalancer::new("azure", TargetType::Nodes, origin, spot);
-                let probes = prefixed_annotation(object, AZURE_PREFIX, "health-probe-num-of-probe");
+                let probes = prefixed_annotation(object, AZURE_LB_ANNOTATION_PREFIX, "health-probe-num-of-probe");
                 balancer.set_health_check_settings([
-                    prefixed_annotation(object, AZURE_PREFIX, "health-probe-interval"),
+                    prefixed_annotation(object, AZURE_LB_ANNOTATION_PREFIX, "health-probe-interval"),
                     None,
                     probes,
                     probes,
@@ -117,8 +119,8 @@ impl LoadBalancer {
     /// The Classic ELB or NLB of a Service. Sources: cloud-provider-aws `pkg/providers/v1/aws.go`;
     /// aws-load-balancer-controller `pkg/service`.
     fn aws_for_service(service: &Service<'_>, cloud: Sourced<Cloud>, source_location: Location) -> LoadBalancer {
-        let find = |name: &str| prefixed_annotation(&service.object, AWS_PREFIX, name);
-        let (class, kind) = (service.object.at.get("spec.loadBalancerClass"), find("type"));
+        let find = |name: &str| prefixed_annotation(&service.object, AWS_LB_ANNOTATION_PREFIX, name);
+        let (class, kind) = (service.object.yaml.get("spec.loadBalancerClass"), find("type"));
         let kind_text = kind.and_then(YamlRef::text);
         let auto_mode = cloud.value == Cloud::AwsAutoMode;
         let by_controller = auto_mode || class.is_some() || matches!(kind_text, Some("external" | "nlb-ip"));
@@ -141,7 +143,7 @@ impl LoadBalancer {
             }
             _ => {}
         }
-        balancer.set_health_check_settings(AWS_HEALTH_CHECKS.map(find));
+        balancer.set_health_check_settings(AWS_HEALTH_CHECK_ANNOTATIONS.map(find));
         if preset != "elb-classic" {
             balancer.apply_target_group_attributes(find("target-group-attributes"));
         } else if let Some(enabled) = find("connection-draining-enabled").filter(|at| at.as_bool() == Some(true)) {
@@ -152,24 +154,26 @@ impl LoadBalancer {
         balancer
     }
 
-    /// The address of a LoadBalancer Service that one node announces. `keys` describe the announcement.
+    /// Creates the load balancer of a Service whose address one node announces on layer 2. `keys` holds the
+    /// announcement settings.
     pub(super) fn for_l2_announced_service(service: &Service<'_>, mut keys: ScenarioTable) -> LoadBalancer {
-        let spot = service.object.at.get("spec.type").unwrap_or(service.object.at).location();
+        let spot = service.object.yaml.get("spec.type").unwrap_or(service.object.yaml).location();
         keys.add_from_input("service", toml_string("LoadBalancer"), spot);
-        let mut balancer = LoadBalancer { preset: "l2_announcement", targets: TargetType::Nodes, spot, table: keys };
+        let mut balancer =
+            LoadBalancer { preset: "l2_announcement", targets: TargetType::Nodes, location: spot, table: keys };
         balancer.apply_traffic_policy(service);
         balancer
     }
 
     /// Makes every node a usable target, whatever the Service's policy, because every node runs a proxy.
     pub(super) fn with_proxy_on_every_node(mut self) -> LoadBalancer {
-        self.table.rows.retain(|row| row.key != "load_balancer.external_traffic_policy");
+        self.table.lines.retain(|row| row.key != "load_balancer.external_traffic_policy");
         self
     }
 
     /// The NLB of a Gateway. A ClusterIP Service has no node port, so it can only work with pod targets.
     pub(super) fn gateway_nlb(route: &Object<'_>, backend: &Service<'_>) -> LoadBalancer {
-        let (spot, to_pods) = (route.at.location(), backend.service_type() == "ClusterIP");
+        let (spot, to_pods) = (route.yaml.location(), backend.service_type() == "ClusterIP");
         let (preset, targets) = if to_pods { ("nlb-ip", TargetType::Pods) } else { ("nlb", TargetType::Nodes) };
         let mut balancer = LoadBalancer::new(preset, targets, Origin::Taken(spot), spot);
         balancer.apply_traffic_policy(backend);
@@ -179,17 +183,17 @@ impl LoadBalancer {
     /// The ALB of an Ingress. An annotation on the backend Service overrides the same one on the Ingress.
     pub(super) fn alb_for_ingress(ingress: &Object<'_>, backend: &Service<'_>, auto_mode: bool) -> LoadBalancer {
         let find = |name: &str| {
-            prefixed_annotation(&backend.object, ALB_PREFIX, name)
-                .or_else(|| prefixed_annotation(ingress, ALB_PREFIX, name))
+            prefixed_annotation(&backend.object, ALB_ANNOTATION_PREFIX, name)
+                .or_else(|| prefixed_annotation(ingress, ALB_ANNOTATION_PREFIX, name))
         };
         let target_type = find("target-type");
         // A ClusterIP Service has no node port, so it can only work if the controller defaults to pod targets.
         let to_pods =
             target_type.map_or(auto_mode || backend.service_type() == "ClusterIP", |at| at.text() == Some("ip"));
         let (preset, targets) = if to_pods { ("alb-ip", TargetType::Pods) } else { ("alb", TargetType::Nodes) };
-        let origin = Origin::Taken(target_type.unwrap_or(ingress.at).location());
-        let mut balancer = LoadBalancer::new(preset, targets, origin, ingress.at.location());
-        balancer.set_health_check_settings(ALB_HEALTH_CHECKS.map(find));
+        let origin = Origin::Taken(target_type.unwrap_or(ingress.yaml).location());
+        let mut balancer = LoadBalancer::new(preset, targets, origin, ingress.yaml.location());
+        balancer.set_health_check_settings(ALB_HEALTH_CHECK_ANNOTATIONS.map(find));
         balancer.apply_target_group_attributes(find("target-group-attributes"));
         balancer.apply_traffic_policy(backend);
         balancer
@@ -201,25 +205,25 @@ impl LoadBalancer {
         backend: &Service<'_>,
         lookup: &ObjectIndex<'_>,
     ) -> LoadBalancer {
-        let (spot, service) = (route.at.location(), &backend.object);
+        let (spot, service) = (route.yaml.location(), &backend.object);
         let mut balancer = LoadBalancer::new("google-http", TargetType::Pods, Origin::Taken(spot), spot);
-        let config = if route.word == "Ingress" {
-            find_gke_backend_config(service, lookup).and_then(|config| config.at.field("spec"))
+        let config = if route.kind_name == "Ingress" {
+            find_gke_backend_config(service, lookup).and_then(|config| config.yaml.field("spec"))
         } else {
             let mut policies =
                 lookup.all_of_kind("GCPBackendPolicy").filter(|policy| policy.namespace == service.namespace);
-            let policy = policies.find(|policy| policy.at.text_at("spec.targetRef.name") == Some(service.name));
-            policy.and_then(|policy| policy.at.get("spec.default"))
+            let policy = policies.find(|policy| policy.yaml.text_at("spec.targetRef.name") == Some(service.name));
+            policy.and_then(|policy| policy.yaml.get("spec.default"))
         };
         balancer
-            .set_health_check_settings(GOOGLE_HEALTH_CHECKS.map(|field| config?.field("healthCheck")?.field(field)));
+            .set_health_check_settings(GKE_HEALTH_CHECK_FIELDS.map(|field| config?.field("healthCheck")?.field(field)));
         balancer.set_draining_timeout(config.and_then(|config| config.get("connectionDraining.drainingTimeoutSec")));
         balancer
     }
 
     fn set_setting_from_manifest(&mut self, key: &str, value: String, location: Location) {
         let key = format!("load_balancer.{key}");
-        self.table.rows.retain(|row| row.key != key);
+        self.table.lines.retain(|row| row.key != key);
         self.table.add_from_input(&key, value, location);
     }
 
@@ -242,9 +246,9 @@ impl LoadBalancer {
         }
     }
 
-    /// Sets the health check settings. `values` are in the order of [`CHECK_KEYS`].
+    /// Sets the health check settings. `values` are in the order of [`HEALTH_CHECK_SETTING_KEYS`].
     fn set_health_check_settings(&mut self, values: [Option<YamlRef<'_>>; 4]) {
-        for (key, at) in CHECK_KEYS.into_iter().zip(values).filter_map(|(key, at)| Some((key, at?))) {
+        for (key, at) in HEALTH_CHECK_SETTING_KEYS.into_iter().zip(values).filter_map(|(key, at)| Some((key, at?))) {
             self.set_integer_setting(key, at.text(), at.location());
         }
     }
@@ -294,15 +298,15 @@ pub(super) fn add_load_balancer_keys(app: &mut App<'_>, balancers: &[LoadBalance
     if let Some(other) = balancers.iter().find(|it| it.targets != TargetType::Unknown && it.preset != chosen.preset) {
         let reason =
             format!("only the workload's `{}` load balancer is simulated, not its `{}`", chosen.preset, other.preset);
-        app.table.add_unsupported_field("second load balancer", reason, other.spot);
+        app.table.add_unsupported_field("second load balancer", reason, other.location);
     }
-    app.table.rows.append(&mut chosen.table.rows);
-    app.table.lost.append(&mut chosen.table.lost);
+    app.table.lines.append(&mut chosen.table.lines);
+    app.table.unsupported_fields.append(&mut chosen.table.unsupported_fields);
 }
 
 /// The cloud that implements a Service. A chart may set annotations for several clouds, so the cluster's cloud wins.
 fn cloud_of_service(service: &Object<'_>, cluster: Option<&Sourced<Cloud>>) -> Option<Sourced<Cloud>> {
-    if let Some(class) = service.at.get("spec.loadBalancerClass") {
+    if let Some(class) = service.yaml.get("spec.loadBalancerClass") {
         let cloud = match class.text()? {
             "service.k8s.aws/nlb" => Cloud::Aws,
             "eks.amazonaws.com/nlb" => Cloud::AwsAutoMode,
@@ -312,7 +316,7 @@ fn cloud_of_service(service: &Object<'_>, cluster: Option<&Sourced<Cloud>>) -> O
         return Some(Sourced::from_input(cloud, class.location()));
     }
     let annotated = || {
-        service.at.get("metadata.annotations")?.map_entries().find_map(|(key, at)| {
+        service.yaml.get("metadata.annotations")?.map_entries().find_map(|(key, at)| {
             let (_, cloud) = CLOUD_ANNOTATION_PREFIXES.iter().find(|(prefix, _)| key.starts_with(prefix))?;
             Some(Sourced::from_input(*cloud, at.location()))
         })
@@ -324,11 +328,11 @@ fn cloud_of_service(service: &Object<'_>, cluster: Option<&Sourced<Cloud>>) -> O
 }
 
 fn prefixed_annotation<'a>(object: &Object<'a>, prefix: &str, name: &str) -> Option<YamlRef<'a>> {
-    object.at.get("metadata.annotations")?.field(&format!("{prefix}{name}"))
+    object.yaml.get("metadata.annotations")?.field(&format!("{prefix}{name}"))
 }
 
 fn local_traffic_policy<'a>(service: &Service<'a>) -> Option<YamlRef<'a>> {
-    service.object.at.get("spec.externalTrafficPolicy").filter(|at| at.text() == Some("Local"))
+    service.object.yaml.get("spec.externalTrafficPolicy").filter(|at| at.text() == Some("Local"))
 }
 
 /// The BackendConfig that a Service names for all its ports, or else for the first.
@@ -345,10 +349,10 @@ pub(in crate::import) fn find_gke_backend_config<'a>(
 /// The namespace label or pod field that gives the workload's pods an AWS readiness gate.
 fn aws_readiness_gate_source<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Option<YamlRef<'a>> {
     let labels =
-        lookup.get_cluster_scoped("Namespace", app.object.namespace).and_then(|it| it.at.get("metadata.labels"));
+        lookup.get_cluster_scoped("Namespace", app.object.namespace).and_then(|it| it.yaml.get("metadata.labels"));
     let label =
         READINESS_GATE_LABELS.iter().find_map(|name| labels?.field(name).filter(|at| at.text() == Some("enabled")));
-    let specs = app.pods.iter().filter_map(|pod| pod.at.field("spec")).chain([app.pod]);
+    let specs = app.pods.iter().filter_map(|pod| pod.yaml.field("spec")).chain([app.pod_spec]);
     let is_aws = |gate: &YamlRef<'_>| gate.text_at("conditionType").is_some_and(|it| it.starts_with("target-health."));
     label.or_else(|| specs.flat_map(|spec| spec.items_at("readinessGates")).find(is_aws))
 }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::lookup::ObjectIndex;
 use super::services::Service;
 use super::{App, client_exemptions, live};
-use crate::base::CollectMap;
+use crate::base::CollectBTreeMap;
 use crate::import::tree::YamlRef;
 
 /// How a workload reaches the pods of another.
@@ -56,7 +56,7 @@ fn service_names_in_text<'t>(text: &'t str, namespace: &'t str) -> impl Iterator
 /// The name and value of each environment variable of a workload, and its arguments with an empty name.
 fn env_and_args<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Vec<(&'a str, &'a str)> {
     let mut all = Vec::new();
-    let config = |name: Option<&str>| lookup.get("ConfigMap", app.object.namespace, name?)?.at.field("data");
+    let config = |name: Option<&str>| lookup.get("ConfigMap", app.object.namespace, name?)?.yaml.field("data");
     for container in app.containers() {
         for variable in container.items_at("env") {
             let name = variable.text_at("name").unwrap_or_default();
@@ -96,10 +96,12 @@ fn refers_to_service(env_var_name: &str, text: &str, namespace: &str, service: &
         let port =
             after.strip_prefix(':').map(|rest| &rest[..rest.find(|c: char| !c.is_ascii_digit()).unwrap_or(rest.len())]);
         let is_address = || {
-            const ADDRESS_WORDS: [&str; 8] =
+            const ADDRESS_ENV_VAR_KEYWORDS: [&str; 8] =
                 ["HOST", "ADDR", "URL", "URI", "SERVICE", "SERVER", "ENDPOINT", "HOSTNAME"];
             let env_var_name = env_var_name.to_ascii_uppercase();
-            before.is_empty() && after.is_empty() && ADDRESS_WORDS.iter().any(|word| env_var_name.contains(word))
+            before.is_empty()
+                && after.is_empty()
+                && ADDRESS_ENV_VAR_KEYWORDS.iter().any(|word| env_var_name.contains(word))
         };
         qualified
             || before.ends_with("://")
@@ -109,17 +111,17 @@ fn refers_to_service(env_var_name: &str, text: &str, namespace: &str, service: &
     })
 }
 
-/// The path of the calls of a client that is configured with `text`, which refers to the Service.
+/// Infers how a caller configured with the address `text` reaches the pods: through the Service, or by caching pod IPs.
 fn callee_addressing(text: &str, service: &Service<'_>) -> CalleeAddressing {
     let is_grpc = |port: YamlRef<'_>| {
         let is_named =
             ["appProtocol", "name"].iter().filter_map(|key| port.text_at(key)).any(|it| it.starts_with("grpc"));
-        let is_only_port = !text.contains(':') && service.object.at.items_at("spec.ports").count() == 1;
+        let is_only_port = !text.contains(':') && service.object.yaml.items_at("spec.ports").count() == 1;
         is_named && (is_only_port || port.text_at("port").is_some_and(|number| text.contains(&format!(":{number}"))))
     };
     // With these prefixes, Thanos, Loki and Mimir watch the addresses themselves instead of leaving that to gRPC.
     let has_own_discovery = text.contains("dns+") || text.contains("dnssrv");
     let uses_grpc = text.contains(&format!("dns:///{}", service.object.name))
-        || !has_own_discovery && service.object.at.items_at("spec.ports").any(is_grpc);
+        || !has_own_discovery && service.object.yaml.items_at("spec.ports").any(is_grpc);
     if service.is_headless() && uses_grpc { CalleeAddressing::CachedAddresses } else { CalleeAddressing::Service }
 }

@@ -8,7 +8,7 @@ use super::{App, WorkloadKind, image_name, live, pdbs};
 use crate::import::tree::YamlRef;
 
 /// Images of control planes whose proxies and agents keep working on their last configuration.
-const CONTROL_PLANE_IMAGES: [&str; 6] =
+const PROXY_CONTROL_PLANE_IMAGES: [&str; 6] =
     ["istio/pilot", "istio-release/pilot", "envoyproxy/gateway", "/contour", "calico/typha", "linkerd/controller"];
 /// Labels with which distributions mark the add-ons that they manage.
 const ADD_ON_LABELS: [&str; 4] = [
@@ -75,7 +75,7 @@ pub(super) fn reason_for_no_clients(app: &App<'_>, service: &Service<'_>) -> Opt
     } else if is_add_on(app) {
         Some(NoClientsReason::AddOn)
     } else {
-        let is_store = app.shape == WorkloadKind::StatefulSet && service.is_headless();
+        let is_store = app.workload_kind == WorkloadKind::StatefulSet && service.is_headless();
         (is_store && pdbs::pdb_keeps_a_pod_ready(app)).then_some(NoClientsReason::ReplicatedStore)
     }
 }
@@ -84,7 +84,7 @@ pub(super) fn reason_for_no_clients(app: &App<'_>, service: &Service<'_>) -> Opt
 pub(super) fn is_proxy_control_plane(app: &App<'_>) -> bool {
     let is_known = |container: YamlRef<'_>| {
         let image = container.text_at("image").unwrap_or_default();
-        CONTROL_PLANE_IMAGES.iter().any(|name| image.contains(&format!("{name}:")) || image.ends_with(name))
+        PROXY_CONTROL_PLANE_IMAGES.iter().any(|name| image.contains(&format!("{name}:")) || image.ends_with(name))
     };
     // The pods of Contour's and Envoy Gateway's proxies have a helper container with the control plane's image.
     app.containers().any(is_known) && !app.containers().any(|container| image_name(container) == "envoy")
@@ -92,11 +92,11 @@ pub(super) fn is_proxy_control_plane(app: &App<'_>) -> bool {
 
 /// Whether the workload is a DaemonSet that serves only its own node. A drain evicts its clients before it stops.
 fn is_node_agent(app: &App<'_>, service: &Service<'_>) -> bool {
-    let is_local = service.object.at.text_at("spec.internalTrafficPolicy") == Some("Local");
-    let uses_host = app.pod.is_true_at("hostNetwork")
-        || app.pod.is_true_at("hostPID")
-        || app.pod.items_at("volumes").any(|volume| volume.field("hostPath").is_some());
-    app.shape == WorkloadKind::DaemonSet
+    let is_local = service.object.yaml.text_at("spec.internalTrafficPolicy") == Some("Local");
+    let uses_host = app.pod_spec.is_true_at("hostNetwork")
+        || app.pod_spec.is_true_at("hostPID")
+        || app.pod_spec.items_at("volumes").any(|volume| volume.field("hostPath").is_some());
+    app.workload_kind == WorkloadKind::DaemonSet
         && (is_local || service.service_type() == "ClusterIP" && (uses_host || service.is_headless()))
 }
 
@@ -104,7 +104,7 @@ fn is_node_agent(app: &App<'_>, service: &Service<'_>) -> bool {
 /// application depends on it.
 pub(super) fn is_add_on(app: &App<'_>) -> bool {
     let is_managed = app.object.labels().iter().chain(&app.labels).any(|(key, _)| ADD_ON_LABELS.contains(key));
-    let is_critical = app.pod.text_at("priorityClassName").is_some_and(|class| class.starts_with("system-"));
+    let is_critical = app.pod_spec.text_at("priorityClassName").is_some_and(|class| class.starts_with("system-"));
     let is_coredns = app.containers().any(|container| image_name(container).contains("coredns"));
     app.object.namespace == "kube-system" && (is_managed || is_critical) && !is_coredns
 }

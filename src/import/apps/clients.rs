@@ -17,28 +17,28 @@ use crate::import::objects::Object;
 use crate::import::profiles::Profiles;
 use crate::import::tables::{ScenarioTable, Sourced, toml_string};
 
-/// The assumed rate of a client group, in requests per second. The time at risk of dropping requests does not depend on
-/// it.
-pub(in crate::import) const RPS: u32 = 10;
+/// The assumed request rate of a client group, per second. The rate does not affect how long requests are at risk of
+/// being dropped.
+pub(in crate::import) const ASSUMED_CLIENT_RPS: u32 = 10;
 
 /// The input objects, and the cloud provider that the cluster runs on.
 pub(in crate::import) struct ClientImportContext<'c, 'a> {
     pub(in crate::import) objects: &'c [Object<'a>],
-    pub(in crate::import) lookup: &'c ObjectIndex<'a>,
+    pub(in crate::import) object_index: &'c ObjectIndex<'a>,
     pub(in crate::import) profiles: &'c Profiles,
     pub(in crate::import) cloud: Option<Sourced<Cloud>>,
 }
 
 /// The keys that make a client group a gRPC client of a headless Service.
-const GRPC_CLIENT_KEYS: &str = ", connections = \"kept-alive\", address_cache = {}";
+const GRPC_CLIENT_SETTINGS_TOML: &str = ", connections = \"kept-alive\", address_cache = {}";
 
 /// Chooses the load balancer of a Service of type LoadBalancer or NodePort.
-struct BalancerChooser<'c, 'a> {
+struct LoadBalancerResolver<'c, 'a> {
     context: &'c ClientImportContext<'c, 'a>,
     announcers: L2Announcers<'c, 'a>,
 }
 
-impl BalancerChooser<'_, '_> {
+impl LoadBalancerResolver<'_, '_> {
     fn load_balancer_for(&self, service: &Service<'_>) -> LoadBalancer {
         match self
             .announcers
@@ -56,31 +56,34 @@ impl BalancerChooser<'_, '_> {
 struct TrafficSources {
     balancers: Vec<LoadBalancer>,
     /// The rate of external clients that come through one of `balancers`.
-    external: Option<u32>,
+    external_rps: Option<u32>,
     /// The rate of external clients that come through a proxy, by the proxy's name.
-    proxied: BTreeMap<String, u32>,
+    rps_by_proxy: BTreeMap<String, u32>,
     /// The names of the workloads that call this one.
     callers: Vec<(String, CalleeAddressing)>,
     /// The rate of the in-cluster clients that represent unknown callers.
-    internal: Option<u32>,
-    /// Whether those clients send DNS queries over UDP.
+    internal_rps: Option<u32>,
+    /// Whether the simulated in-cluster clients send DNS queries over UDP.
     are_dns_queries: bool,
     /// Set if the workload is an ingress controller or gateway, so that other workloads' requests pass through it.
-    router: Option<ProxyWorkload>,
+    proxy_workload: Option<ProxyWorkload>,
 }
 
 impl TrafficSources {
     fn has_external_clients(&self) -> bool {
-        self.external.is_some() || !self.proxied.is_empty()
+        self.external_rps.is_some() || !self.rps_by_proxy.is_empty()
     }
 
     fn has_clients(&self) -> bool {
-        self.has_external_clients() || !self.callers.is_empty() || self.internal.is_some() || self.router.is_some()
+        self.has_external_clients()
+            || !self.callers.is_empty()
+            || self.internal_rps.is_some()
+            || self.proxy_workload.is_some()
     }
 
     fn add_load_balancer(&mut self, balancer: LoadBalancer, service: &Service<'_>) {
         self.balancers.push(balancer);
-        self.external = self.external.max(Some(rps_per_workload(service)));
+        self.external_rps = self.external_rps.max(Some(rps_per_workload(service)));
     }
 }
 
@@ -93,9 +96,10 @@ pub(in crate::import) fn import_clients_and_balancers<'a>(
     cluster: &mut ScenarioTable,
 ) -> bool {
     let mut entries = vec![TrafficSources::default(); apps.len()];
-    let (lookup, profiles, cloud) = (context.lookup, context.profiles, context.cloud.as_ref().map(|it| it.value));
-    let chooser = BalancerChooser { context, announcers: L2Announcers::new(apps, lookup, profiles) };
-    let resolver = RouteResolver { lookup, routers: ProxyWorkloads::new(apps, profiles), profiles, cloud };
+    let (lookup, profiles, cloud) = (context.object_index, context.profiles, context.cloud.as_ref().map(|it| it.value));
+    let chooser = LoadBalancerResolver { context, announcers: L2Announcers::new(apps, lookup, profiles) };
+    let resolver =
+        RouteResolver { object_index: lookup, proxies: ProxyWorkloads::new(apps, profiles), profiles, cloud };
     for route in resolver.resolve_routes(context.objects, services, cluster) {
         add_clients_for_route(&route, apps, &chooser, &mut entries);
     }
@@ -113,7 +117,7 @@ pub(in crate::import) fn import_clients_and_balancers<'a>(
         for &(service, index) in served.iter().filter(|(service, _)| service.service_type() == kind) {
             let own = &mut entries[index];
             match kind {
-                "ClusterIP" if !own.has_clients() => own.internal = Some(rps_per_workload(service)),
+                "ClusterIP" if !own.has_clients() => own.internal_rps = Some(rps_per_workload(service)),
                 "LoadBalancer" => own.add_load_balancer(chooser.load_balancer_for(service), service),
                 "NodePort" if !own.has_external_clients() => {
                     own.add_load_balancer(chooser.load_balancer_for(service), service)
@@ -125,21 +129,22 @@ pub(in crate::import) fn import_clients_and_balancers<'a>(
     for (service, index) in pairs().filter(|(_, index)| !entries[*index].has_clients()) {
         if let Some(exemption) = client_exemptions::reason_for_no_clients(&apps[index], service) {
             let reason = format!("No clients are simulated: {}. To add a caller:", exemption.explanation());
-            apps[index].table.hint = Some((reason, format!("traffic.users = {{ from = \"app:NAME\", rps = {RPS} }}")));
+            apps[index].table.hint =
+                Some((reason, format!("traffic.users = {{ from = \"app:NAME\", rps = {ASSUMED_CLIENT_RPS} }}")));
         }
     }
-    let needs_pool = entries.iter().any(|own| own.internal.is_some());
-    apps.iter_mut().zip(entries).for_each(|(app, own)| write_traffic_keys(app, own, context.lookup));
+    let needs_pool = entries.iter().any(|own| own.internal_rps.is_some());
+    apps.iter_mut().zip(entries).for_each(|(app, own)| write_traffic_keys(app, own, context.object_index));
     needs_pool
 }
 
 /// Adds the clients that measure cluster DNS itself. A DaemonSet is left out, because it serves its own node first.
 fn add_dns_clients(apps: &[App<'_>], services: &[Service<'_>], profiles: &Profiles, entries: &mut [TrafficSources]) {
     let is_measured =
-        |index: &&usize| apps[**index].shape != WorkloadKind::DaemonSet && live::has_ready_pod(&apps[**index]);
+        |index: &&usize| apps[**index].workload_kind != WorkloadKind::DaemonSet && live::has_ready_pod(&apps[**index]);
     for service in services.iter().filter(|service| addons::is_cluster_dns(service)) {
         for &index in service.apps.iter().filter(is_measured) {
-            entries[index].internal = Some(rps_per_workload(service));
+            entries[index].internal_rps = Some(rps_per_workload(service));
             entries[index].are_dns_queries = !addons::has_node_local_dns(apps, profiles);
         }
     }
@@ -147,7 +152,10 @@ fn add_dns_clients(apps: &[App<'_>], services: &[Service<'_>], profiles: &Profil
 
 /// Whether some of the workload's clients are gRPC clients of a headless Service.
 pub(super) fn has_grpc_clients(app: &App<'_>) -> bool {
-    app.table.rows.iter().any(|row| row.key.ends_with(".address_cache") || row.value.contains(GRPC_CLIENT_KEYS))
+    app.table
+        .lines
+        .iter()
+        .any(|row| row.key.ends_with(".address_cache") || row.value.contains(GRPC_CLIENT_SETTINGS_TOML))
 }
 
 /// Adds simulated clients to the backend of an Ingress or route. Being routed to shows that a workload receives
@@ -155,30 +163,35 @@ pub(super) fn has_grpc_clients(app: &App<'_>) -> bool {
 fn add_clients_for_route(
     route: &ExternalRoute<'_, '_>,
     apps: &[App<'_>],
-    chooser: &BalancerChooser<'_, '_>,
+    chooser: &LoadBalancerResolver<'_, '_>,
     traffic_sources: &mut [TrafficSources],
 ) {
-    let ExternalRoute { object, carrier, backend } = route;
+    let ExternalRoute { object, frontend: carrier, backend } = route;
     for &index in backend.apps.iter().filter(|index| live::has_ready_pod(&apps[**index])) {
         let balancer = match *carrier {
-            RouteFrontend::Router(router) if router.app != index => {
-                traffic_sources[router.app].router = Some(router);
-                traffic_sources[index].proxied.insert(apps[router.app].name.clone(), rps_per_workload(backend));
+            RouteFrontend::Proxy(router) if router.app_index != index => {
+                traffic_sources[router.app_index].proxy_workload = Some(router);
+                traffic_sources[index]
+                    .rps_by_proxy
+                    .insert(apps[router.app_index].name.clone(), rps_per_workload(backend));
                 continue;
             }
             RouteFrontend::Alb { auto_mode } => LoadBalancer::alb_for_ingress(object, backend, auto_mode),
             RouteFrontend::GoogleHttp => {
-                LoadBalancer::gke_application_load_balancer(object, backend, chooser.context.lookup)
+                LoadBalancer::gke_application_load_balancer(object, backend, chooser.context.object_index)
             }
             RouteFrontend::Nlb => LoadBalancer::gateway_nlb(object, backend),
-            RouteFrontend::Nodes(object) => {
+            RouteFrontend::PerNodeProxy(object) => {
                 let service =
                     Service { object, apps: Vec::new(), purpose: PortPurpose::Clients, client_ports: Vec::new() };
                 chooser.load_balancer_for(&service).with_proxy_on_every_node()
             }
-            RouteFrontend::Router(_) | RouteFrontend::Unknown => LoadBalancer::assumed_of_unknown_type(
-                &format!("the input does not show which load balancer or proxy serves {} {}", object.word, object.name),
-                object.at.location(),
+            RouteFrontend::Proxy(_) | RouteFrontend::Unknown => LoadBalancer::assumed_of_unknown_type(
+                &format!(
+                    "the input does not show which load balancer or proxy serves {} {}",
+                    object.kind_name, object.name
+                ),
+                object.yaml.location(),
             ),
         };
         traffic_sources[index].add_load_balancer(balancer, backend);
@@ -187,15 +200,15 @@ fn add_clients_for_route(
 
 /// Returns the request rate of each workload behind a Service, which splits its requests evenly.
 fn rps_per_workload(service: &Service<'_>) -> u32 {
-    (RPS / service.apps.len().max(1) as u32).max(1)
+    (ASSUMED_CLIENT_RPS / service.apps.len().max(1) as u32).max(1)
 }
 
 fn write_traffic_keys(app: &mut App<'_>, mut traffic_sources: TrafficSources, lookup: &ObjectIndex<'_>) {
-    if let Some(router) = traffic_sources.router {
+    if let Some(router) = traffic_sources.proxy_workload {
         router.add_router_key(app);
         let reason = "external clients reach the ingress controller through a load balancer";
-        traffic_sources.balancers.push(LoadBalancer::assumed_of_unknown_type(reason, app.object.at.location()));
-        traffic_sources.external = None;
+        traffic_sources.balancers.push(LoadBalancer::assumed_of_unknown_type(reason, app.object.yaml.location()));
+        traffic_sources.external_rps = None;
     }
     balancers::add_load_balancer_keys(app, &traffic_sources.balancers, lookup);
     let mut names = UniqueNameAllocator::default();
@@ -204,13 +217,13 @@ fn write_traffic_keys(app: &mut App<'_>, mut traffic_sources: TrafficSources, lo
         app.table.add_assumed(&key, format!("{{ from = {from}, rps = {rps} }}"), reason);
     };
     let unknown_rate = "manifests do not specify request rates";
-    if let Some(rps) = traffic_sources.external {
+    if let Some(rps) = traffic_sources.external_rps {
         group("users", toml_string("outside"), rps, unknown_rate);
     }
-    for (router, rps) in &traffic_sources.proxied {
+    for (router, rps) in &traffic_sources.rps_by_proxy {
         group("users", format!("\"outside\", via = {}", toml_string(router)), *rps, unknown_rate);
     }
-    if let Some(rps) = traffic_sources.internal {
+    if let Some(rps) = traffic_sources.internal_rps {
         let (keys, reason) = match traffic_sources.are_dns_queries {
             true => (", dns_queries = {}", "pods send DNS queries from random source ports, and send lost ones again"),
             false => ("", "the input does not show which clients call this Service, or how often"),
@@ -220,9 +233,11 @@ fn write_traffic_keys(app: &mut App<'_>, mut traffic_sources: TrafficSources, lo
     for (caller, path) in &traffic_sources.callers {
         let (keys, how) = match path {
             CalleeAddressing::Service => ("", "with this Service's address"),
-            CalleeAddressing::CachedAddresses => (GRPC_CLIENT_KEYS, "as a gRPC client of this headless Service"),
+            CalleeAddressing::CachedAddresses => {
+                (GRPC_CLIENT_SETTINGS_TOML, "as a gRPC client of this headless Service")
+            }
         };
         let reason = format!("{caller} is configured {how}; {unknown_rate}");
-        group(caller, toml_string(&format!("app:{caller}")) + keys, RPS, &reason);
+        group(caller, toml_string(&format!("app:{caller}")) + keys, ASSUMED_CLIENT_RPS, &reason);
     }
 }

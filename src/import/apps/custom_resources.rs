@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::App;
-use crate::base::CollectMap;
+use crate::base::CollectBTreeMap;
 use crate::import::gaps::{Gap, UnsimulatedPart};
 use crate::import::kinds::Kind;
 use crate::import::objects::Object;
@@ -16,7 +16,7 @@ const POD_COUNT_FIELDS: [&str; 6] =
 const POD_TEMPLATE_FIELDS: [&str; 4] = ["nodeSets", "podSpec", "podTemplate", "podTemplateSpec"];
 /// How many levels below a custom resource's `spec` are searched for pod declarations; an estimate. This reaches
 /// `template.spec.containers`, but not the patterns of policy engines, which also mention containers.
-const MAX_SEARCH_DEPTH: usize = 3;
+const MAX_POD_FIELD_SEARCH_DEPTH: usize = 3;
 /// API groups in which `replicas` counts nodes instead of pods.
 const MACHINE_API_GROUPS: [&str; 3] = ["cluster.x-k8s.io/", "machine.openshift.io/", "machine.sapcloud.io/"];
 
@@ -24,18 +24,20 @@ const MACHINE_API_GROUPS: [&str; 3] = ["cluster.x-k8s.io/", "machine.openshift.i
 pub(in crate::import) fn unsimulated_operator_gaps(objects: &[Object<'_>], apps: &[App<'_>]) -> Vec<Gap> {
     let owners = workload_owners(objects, apps);
     let gap = |object: &Object<'_>| {
-        let at = find_field_declaring_pods(object.at.field("spec")?, MAX_SEARCH_DEPTH).or_else(|| {
-            (super::operator_workloads::is_operator_workload(object) || is_flagger_canary(object)).then_some(object.at)
+        let at = find_field_declaring_pods(object.yaml.field("spec")?, MAX_POD_FIELD_SEARCH_DEPTH).or_else(|| {
+            (super::operator_workloads::is_operator_workload(object) || is_flagger_canary(object))
+                .then_some(object.yaml)
         })?;
         let message = format!(
             "an operator runs pods for {}, but its pods, Services and PodDisruptionBudgets are not in the input",
             object.display_name()
         );
         let fix = "read the cluster with --context NAME, which includes the objects that the operator creates";
-        Some(Gap::for_object(UnsimulatedPart::Operator, object, message, fix).with_location(at.location()))
+        Some(Gap::for_object(UnsimulatedPart::OperatorPods, object, message, fix).with_location(at.location()))
     };
-    let is_unknown =
-        |it: &&Object<'_>| it.kind == Kind::Other && !MACHINE_API_GROUPS.iter().any(|group| it.api.contains(group));
+    let is_unknown = |it: &&Object<'_>| {
+        it.kind == Kind::Other && !MACHINE_API_GROUPS.iter().any(|group| it.api_version.contains(group))
+    };
     objects
         .iter()
         .filter(is_unknown)
@@ -47,7 +49,7 @@ pub(in crate::import) fn unsimulated_operator_gaps(objects: &[Object<'_>], apps:
 /// Whether the object is a Flagger Canary. Flagger scales its target to zero, and creates its own Deployment and
 /// Services to replace that target.
 fn is_flagger_canary(object: &Object<'_>) -> bool {
-    object.api_group() == "flagger.app" && object.word == "Canary"
+    object.api_group() == "flagger.app" && object.kind_name == "Canary"
 }
 
 /// Finds a field at most `max_depth` levels below `yaml` that declares at least one pod.
@@ -59,7 +61,8 @@ fn find_field_declaring_pods(yaml: YamlRef<'_>, max_depth: usize) -> Option<Yaml
     fields
         .find_map(|(key, value)| {
             // Rook has a `count` for each component, next to the settings of its pods.
-            let is_count = POD_COUNT_FIELDS.contains(&key) || key == "count" && max_depth == MAX_SEARCH_DEPTH - 2;
+            let is_count =
+                POD_COUNT_FIELDS.contains(&key) || key == "count" && max_depth == MAX_POD_FIELD_SEARCH_DEPTH - 2;
             let declares = is_count && value.as_int() > Some(0)
                 || POD_TEMPLATE_FIELDS.contains(&key)
                 || key == "containers" && value.list_items().any(|container| container.field("image").is_some());
@@ -78,7 +81,11 @@ struct OwnerReferenceKey<'a> {
 
 impl<'a> OwnerReferenceKey<'a> {
     fn from_object(object: &Object<'a>) -> OwnerReferenceKey<'a> {
-        OwnerReferenceKey { kind: object.word, namespace: object.at.text_at("metadata.namespace"), name: object.name }
+        OwnerReferenceKey {
+            kind: object.kind_name,
+            namespace: object.yaml.text_at("metadata.namespace"),
+            name: object.name,
+        }
     }
 }
 
@@ -87,11 +94,11 @@ fn workload_owners<'a>(objects: &[Object<'a>], apps: &[App<'a>]) -> BTreeSet<Own
     let custom: BTreeMap<OwnerReferenceKey<'_>, YamlRef<'_>> = objects
         .iter()
         .filter(|it| it.kind == Kind::Other)
-        .map(|it| (OwnerReferenceKey::from_object(it), it.at))
+        .map(|it| (OwnerReferenceKey::from_object(it), it.yaml))
         .collect_map();
     let imported = apps.iter().filter(|app| app.object.kind != Kind::Other);
     let mut pending: Vec<YamlRef<'_>> =
-        imported.flat_map(|app| app.pods.first().into_iter().chain([&app.object])).map(|it| it.at).collect();
+        imported.flat_map(|app| app.pods.first().into_iter().chain([&app.object])).map(|it| it.yaml).collect();
     let mut owners = BTreeSet::new();
     while let Some(at) = pending.pop() {
         for reference in at.items_at("metadata.ownerReferences") {

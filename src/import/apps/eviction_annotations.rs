@@ -5,8 +5,8 @@ use crate::config::quantity::span;
 use crate::import::tables::toml_string;
 use crate::import::tree::YamlRef;
 
-const DO_NOT_DISRUPT: &str = "karpenter.sh/do-not-disrupt";
-const SAFE_TO_EVICT: &str = "cluster-autoscaler.kubernetes.io/safe-to-evict";
+const DO_NOT_DISRUPT_ANNOTATION: &str = "karpenter.sh/do-not-disrupt";
+const SAFE_TO_EVICT_ANNOTATION: &str = "cluster-autoscaler.kubernetes.io/safe-to-evict";
 
 /// Sets `do_not_disrupt` and `safe_to_evict`. An annotation on one live pod counts for all pods of its workload.
 pub(in crate::import) fn import_eviction_annotations(app: &mut App<'_>) {
@@ -15,10 +15,11 @@ pub(in crate::import) fn import_eviction_annotations(app: &mut App<'_>) {
         "true" => Some(("true".to_owned(), at.location())),
         text => span(text).ok().filter(|span| !span.is_zero()).map(|_| (toml_string(text), at.location())),
     };
-    if let Some((value, spot)) = pod_annotation_values(app, DO_NOT_DISRUPT).into_iter().find_map(protection) {
+    if let Some((value, spot)) = pod_annotation_values(app, DO_NOT_DISRUPT_ANNOTATION).into_iter().find_map(protection)
+    {
         app.table.add_from_input("do_not_disrupt", value, spot);
     }
-    let given = pod_annotation_values(app, SAFE_TO_EVICT);
+    let given = pod_annotation_values(app, SAFE_TO_EVICT_ANNOTATION);
     let with = |value: &'static str| given.iter().find(|at| at.text() == Some(value)).map(|at| (value, at.location()));
     if let Some((value, spot)) = with("false").or_else(|| with("true")) {
         app.table.add_from_input("safe_to_evict", value, spot);
@@ -27,6 +28,6 @@ pub(in crate::import) fn import_eviction_annotations(app: &mut App<'_>) {
 
 /// The annotation's values in the pod template and the live pods.
 fn pod_annotation_values<'a>(app: &App<'a>, key: &str) -> Vec<YamlRef<'a>> {
-    let pods = app.object.at.get("spec.template").into_iter().chain(app.pods.iter().map(|pod| pod.at));
+    let pods = app.object.yaml.get("spec.template").into_iter().chain(app.pods.iter().map(|pod| pod.yaml));
     pods.filter_map(|pod| pod.get("metadata.annotations")?.field(key)).collect()
 }

@@ -16,8 +16,8 @@ use crate::import::read::Document;
 use crate::import::tree::{YamlNode, YamlRef, YamlValue};
 
 const GATEWAY_API_GROUP: &str = "gateway.networking.k8s.io";
-/// The kinds that a controller creates only if a parameter asks for them.
-const OPTIONAL_KINDS: [&str; 2] = ["PodDisruptionBudget", "HorizontalPodAutoscaler"];
+/// The kinds that a Gateway controller creates only if the Gateway's parameters configure them.
+const OPTIONAL_DATA_PLANE_KINDS: [&str; 2] = ["PodDisruptionBudget", "HorizontalPodAutoscaler"];
 
 /// A Gateway API Gateway, with its class and controller as far as they are known.
 #[derive(Clone, Copy, Debug)]
@@ -39,7 +39,7 @@ impl<'p, 'a> Gateway<'p, 'a> {
         let (namespace, name) = (parent.text_at("namespace").unwrap_or(namespace), parent.text_at("name")?);
         let is_gateway = matches!(parent.text_at("kind"), None | Some("Gateway"));
         let object = lookup.get_in_group(GATEWAY_API_GROUP, "Gateway", namespace, name).filter(|_| is_gateway)?;
-        let class_name = object.at.text_at("spec.gatewayClassName").unwrap_or_default();
+        let class_name = object.yaml.text_at("spec.gatewayClassName").unwrap_or_default();
         let mut gateway = Gateway {
             object,
             class_name,
@@ -48,14 +48,14 @@ impl<'p, 'a> Gateway<'p, 'a> {
         };
         let controller_name = gateway.controller_name();
         gateway.controller = profiles.gateway_controllers().find(|(_, controller)| match controller_name {
-            Some(name) => controller.controllers.iter().any(|pattern| pattern.fits(name)),
-            None => controller.classes.iter().any(|pattern| pattern.fits(class_name)),
+            Some(name) => controller.controller_names.iter().any(|pattern| pattern.fits(name)),
+            None => controller.gateway_classes.iter().any(|pattern| pattern.fits(class_name)),
         });
         Some(gateway)
     }
 
     pub(super) fn controller_name(&self) -> Option<&'a str> {
-        self.class?.at.text_at("spec.controllerName")
+        self.class?.yaml.text_at("spec.controllerName")
     }
 
     pub(super) fn data_plane(&self) -> Option<DataPlane> {
@@ -66,7 +66,8 @@ impl<'p, 'a> Gateway<'p, 'a> {
     pub(super) fn service_exposed_on_every_node(&self, lookup: &ObjectIndex<'a>) -> Option<Object<'a>> {
         let (_, controller) = self.controller?;
         let service = controller.manifests.iter().find(|node| kind_of(node) == "Service")?;
-        let name = self.fill_placeholders(service.child("metadata")?.child("name")?.text()?, &controller.namespace);
+        let name =
+            self.fill_placeholders(service.child("metadata")?.child("name")?.text()?, &controller.default_namespace);
         lookup.get("Service", self.object.namespace, &name)
     }
 
@@ -87,8 +88,8 @@ impl<'p, 'a> Gateway<'p, 'a> {
             let (kind, name) = (reference.text_at("kind")?, reference.text_at("name")?);
             lookup.get(kind, reference.text_at("namespace").unwrap_or(self.object.namespace), name)
         };
-        let own = self.object.at.get("spec.infrastructure.parametersRef");
-        let of_class = self.class.and_then(|class| class.at.get("spec.parametersRef"));
+        let own = self.object.yaml.get("spec.infrastructure.parametersRef");
+        let of_class = self.class.and_then(|class| class.yaml.get("spec.parametersRef"));
         let references = of_class.filter(|_| own.is_none() || controller.merges_parameters).into_iter().chain(own);
         let defaults = controller.class_defaults_label.as_deref().and_then(|label| {
             lookup.all_of_kind("ConfigMap").find(|config| config.labels().contains(&(label, self.class_name)))
@@ -110,11 +111,19 @@ impl<'p, 'a> Gateway<'p, 'a> {
             .for_each(|node| edit_scalars(node, &|text| self.fill_placeholders(text, controller_namespace)));
         let mut configured = BTreeSet::new();
         for source in [self.object].iter().chain(&parameters) {
-            let value_at = |path: &str| field_at(source.at, path.strip_prefix(source.word)?.strip_prefix('.')?);
-            if controller.unsupported.iter().filter_map(|path| value_at(path)).any(|it| it.as_bool() != Some(false)) {
+            let value_at =
+                |path: &str| field_at_dotted_path(source.yaml, path.strip_prefix(source.kind_name)?.strip_prefix('.')?);
+            if controller
+                .unsupported_fields
+                .iter()
+                .filter_map(|path| value_at(path))
+                .any(|it| it.as_bool() != Some(false))
+            {
                 return None;
             }
-            for (value, target) in controller.parameters.iter().filter_map(|(from, to)| Some((value_at(from)?, to))) {
+            for (value, target) in
+                controller.parameter_mappings.iter().filter_map(|(from, to)| Some((value_at(from)?, to)))
+            {
                 let (kind, path) = target.split_once('.').unwrap_or((target, ""));
                 let node = nodes.iter_mut().find(|node| kind_of(node) == kind)?;
                 let value = if path.is_empty() { parse_strategic_merge_patch(value)? } else { value.node.clone() };
@@ -122,13 +131,13 @@ impl<'p, 'a> Gateway<'p, 'a> {
                 configured.insert(kind);
             }
         }
-        nodes.retain(|node| !OPTIONAL_KINDS.contains(&kind_of(node)) || configured.contains(kind_of(node)));
+        nodes.retain(|node| !OPTIONAL_DATA_PLANE_KINDS.contains(&kind_of(node)) || configured.contains(kind_of(node)));
         let owner = parameters.last().unwrap_or(&self.object);
         for node in &mut nodes {
-            let reference = yaml_map_of_strings([("kind", owner.word), ("name", owner.name)]);
+            let reference = yaml_map_of_strings([("kind", owner.kind_name), ("name", owner.name)]);
             *field_mut(node, "metadata.ownerReferences")? =
                 YamlNode { line: 0, value: YamlValue::List(vec![reference]) };
-            set_source_line_recursively(node, self.object.at.node.line);
+            set_source_line_recursively(node, self.object.yaml.node.line);
         }
         Some(nodes)
     }
@@ -144,11 +153,11 @@ pub(in crate::import) fn generate_data_planes(objects: &[Object<'_>], profiles: 
     let routers = ProxyWorkloads::new(&apps, profiles);
     let parents = objects.iter().filter(is_route).flat_map(|route| {
         let resolve = |parent| Gateway::from_route_parent_ref(parent, route.namespace, &lookup, profiles);
-        route.at.items_at("spec.parentRefs").filter_map(resolve).collect::<Vec<_>>()
+        route.yaml.items_at("spec.parentRefs").filter_map(resolve).collect::<Vec<_>>()
     });
     let (mut seen, mut documents) = (BTreeSet::new(), Vec::new());
     for gateway in parents.filter(|gateway| seen.insert((gateway.object.namespace, gateway.object.name))) {
-        let (Some((profile, controller)), at) = (gateway.controller, gateway.object.at) else { continue };
+        let (Some((profile, controller)), at) = (gateway.controller, gateway.object.yaml) else { continue };
         // A live Gateway's proxies may differ from the defaults, and a Gateway with a host name uses an existing proxy.
         let is_managed = at.get("metadata.uid").is_none()
             && at.items_at("spec.addresses").all(|address| address.text_at("type") != Some("Hostname"));
@@ -157,15 +166,16 @@ pub(in crate::import) fn generate_data_planes(objects: &[Object<'_>], profiles: 
         }
         let own =
             profile.find_workload_with_role(&apps, NetworkRole::GatewayController).map(|app| app.object.namespace);
-        let nodes =
-            gateway.generate_data_plane_manifests(own.unwrap_or(&controller.namespace), &lookup).unwrap_or_default();
+        let nodes = gateway
+            .generate_data_plane_manifests(own.unwrap_or(&controller.default_namespace), &lookup)
+            .unwrap_or_default();
         let is_new = |document: &Document| {
-            let at = YamlRef { file: document.file, node: &document.node };
+            let at = YamlRef { file_index: document.file_index, node: &document.node };
             let [namespace, name] =
                 ["metadata.namespace", "metadata.name"].map(|it| at.text_at(it).unwrap_or_default());
             lookup.get(kind_of(at.node), namespace, name).is_none()
         };
-        documents.extend(nodes.into_iter().map(|node| Document { file: at.file, node }).filter(is_new));
+        documents.extend(nodes.into_iter().map(|node| Document { file_index: at.file_index, node }).filter(is_new));
     }
     documents
 }
@@ -180,8 +190,9 @@ fn yaml_map_of_strings<const N: usize>(entries: [(&str, &str); N]) -> YamlNode {
 }
 
 /// Looks up a dotted path whose last key may itself contain dots, as the names of annotations do.
-fn field_at<'a>(at: YamlRef<'a>, path: &str) -> Option<YamlRef<'a>> {
-    at.field(path).or_else(|| path.split_once('.').and_then(|(key, rest)| field_at(at.field(key)?, rest)))
+fn field_at_dotted_path<'a>(yaml: YamlRef<'a>, path: &str) -> Option<YamlRef<'a>> {
+    yaml.field(path)
+        .or_else(|| path.split_once('.').and_then(|(key, rest)| field_at_dotted_path(yaml.field(key)?, rest)))
 }
 
 /// A strategic merge patch, given as a mapping or as YAML text. `None` for any other patch.

@@ -18,14 +18,14 @@ struct ContainerStopEvent<'a> {
     container: Option<&'a str>,
     failed: bool,
     /// Seconds since the Unix epoch.
-    time: Option<u64>,
-    at: YamlRef<'a>,
+    unix_seconds: Option<u64>,
+    yaml: YamlRef<'a>,
 }
 
 /// The container stops that the input's Events report, by namespace.
 #[derive(Debug)]
 pub(super) struct PreStopHookEvents<'a> {
-    stops: BTreeMap<&'a str, Vec<ContainerStopEvent<'a>>>,
+    stops_by_namespace: BTreeMap<&'a str, Vec<ContainerStopEvent<'a>>>,
 }
 
 impl<'a> PreStopHookEvents<'a> {
@@ -37,7 +37,7 @@ impl<'a> PreStopHookEvents<'a> {
             }
         }
         stops.retain(|_, stops| stops.iter().any(|stop| stop.failed));
-        PreStopHookEvents { stops }
+        PreStopHookEvents { stops_by_namespace: stops }
     }
 
     /// Returns the latest Event that shows the preStop hook of `container` failing.
@@ -57,28 +57,29 @@ impl<'a> PreStopHookEvents<'a> {
                 && !had_different_pre_stop_hook(app, stop.pod, container, lookup)
         };
         let stops: Vec<&ContainerStopEvent<'a>> =
-            self.stops.get(app.object.namespace)?.iter().filter(concerns).collect();
-        let latest = stops.iter().filter(|stop| stop.failed).max_by_key(|stop| stop.time)?;
+            self.stops_by_namespace.get(app.object.namespace)?.iter().filter(concerns).collect();
+        let latest = stops.iter().filter(|stop| stop.failed).max_by_key(|stop| stop.unix_seconds)?;
         let failed: BTreeSet<&str> = stops.iter().filter(|stop| stop.failed).map(|stop| stop.pod).collect();
         let succeeded: Vec<&&ContainerStopEvent<'_>> = stops.iter().filter(|stop| !failed.contains(stop.pod)).collect();
-        let works = succeeded.len() > failed.len() && succeeded.iter().any(|stop| stop.time > latest.time);
-        (!works).then_some(latest.at)
+        let works =
+            succeeded.len() > failed.len() && succeeded.iter().any(|stop| stop.unix_seconds > latest.unix_seconds);
+        (!works).then_some(latest.yaml)
     }
 }
 
 /// Reads a container stop from an Event of the core API or of `events.k8s.io`.
 fn parse_stop_event<'a>(event: &Object<'a>) -> Option<ContainerStopEvent<'a>> {
-    let reason = event.at.field("reason")?;
+    let reason = event.yaml.field("reason")?;
     let failed = match reason.text()? {
         "FailedPreStopHook" => true,
         "Killing" => false,
         _ => return None,
     };
-    let subject = event.at.field("involvedObject").or(event.at.field("regarding"))?;
+    let subject = event.yaml.field("involvedObject").or(event.yaml.field("regarding"))?;
     let container = subject.text_at("fieldPath").and_then(|path| path.split_once('{')?.1.strip_suffix('}'));
     let times = ["lastTimestamp", "deprecatedLastTimestamp", "eventTime", "metadata.creationTimestamp"];
-    let time = times.iter().find_map(|path| parse_timestamp_to_unix_seconds(event.at.get(path)?));
-    Some(ContainerStopEvent { pod: subject.text_at("name")?, container, failed, time, at: reason })
+    let time = times.iter().find_map(|path| parse_timestamp_to_unix_seconds(event.yaml.get(path)?));
+    Some(ContainerStopEvent { pod: subject.text_at("name")?, container, failed, unix_seconds: time, yaml: reason })
 }
 
 /// Whether a pod belongs to the workload. A deleted pod is not in the input, so the pod's name decides.
@@ -87,8 +88,8 @@ fn is_pod_of_workload(app: &App<'_>, pod_name: &str) -> bool {
     // Generated parts of a name contain no vowels, which tells `web-x7k2p` from a pod of `web-api`.
     let is_generated = |part: &str| !part.is_empty() && !part.contains(['a', 'e', 'i', 'o', 'u', '-']);
     let is_suffix = |part: &str| part.len() == POD_NAME_SUFFIX_LENGTH && is_generated(part);
-    let Some(rest) = rest.strip_prefix('-') else { return rest.is_empty() && app.shape == WorkloadKind::Pod };
-    match app.shape {
+    let Some(rest) = rest.strip_prefix('-') else { return rest.is_empty() && app.workload_kind == WorkloadKind::Pod };
+    match app.workload_kind {
         WorkloadKind::Deployment => {
             rest.split_once('-').map_or(is_suffix(rest), |(hash, suffix)| is_generated(hash) && is_suffix(suffix))
         }
@@ -101,7 +102,7 @@ fn is_pod_of_workload(app: &App<'_>, pod_name: &str) -> bool {
 /// Whether the pod came from a ReplicaSet whose preStop hook differs from the current one.
 fn had_different_pre_stop_hook(app: &App<'_>, pod: &str, container: YamlRef<'_>, lookup: &ObjectIndex<'_>) -> bool {
     let set = pod.rsplit_once('-').and_then(|(set, _)| lookup.get("ReplicaSet", app.object.namespace, set));
-    let containers = set.into_iter().flat_map(|set| set.at.items_at("spec.template.spec.containers"));
+    let containers = set.into_iter().flat_map(|set| set.yaml.items_at("spec.template.spec.containers"));
     let mut earlier = containers.filter(|earlier| earlier.text_at("name") == container.text_at("name"));
     earlier.any(|earlier| {
         earlier.get("lifecycle.preStop").map(analyze_pre_stop_hook)

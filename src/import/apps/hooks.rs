@@ -6,8 +6,8 @@ use crate::import::tree::YamlRef;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::import) enum PreStopEffect {
     /// The hook sleeps while the container keeps serving. `native` means the kubelet's own `sleep` action.
-    Sleeps { millis: u64, native: bool },
-    /// The hook runs something whose duration the manifest does not show.
+    Sleeps { millis: u64, is_sleep_action: bool },
+    /// The preStop hook runs an action whose duration the manifest does not show, so `millis` is an estimate.
     Estimated { millis: u64, reason: &'static str },
     /// The hook fails or stops the server immediately. `reason` completes the sentence "the preStop hook ...".
     NoDelay { reason: &'static str },
@@ -27,7 +27,7 @@ const UNKNOWN_DURATION_HOOK: PreStopEffect = PreStopEffect::Estimated {
     millis: 5_000,
     reason: "estimate; the manifest does not show how long the preStop hook takes",
 };
-const SINGLE_REQUEST_HOOK: PreStopEffect =
+const SINGLE_REQUEST_HOOK_EFFECT: PreStopEffect =
     PreStopEffect::Estimated { millis: 1_000, reason: "estimated time for a preStop hook that sends one request" };
 
 pub(super) const SHELLS: [&str; 5] = ["sh", "bash", "ash", "dash", "zsh"];
@@ -36,7 +36,7 @@ const WRAPPER_COMMANDS: [&str; 8] = ["exec", "command", "env", "busybox", "nohup
 /// Shell keywords that introduce a command which may run any number of times.
 const SHELL_KEYWORDS: [&str; 8] = ["if", "then", "else", "elif", "while", "until", "do", "!"];
 /// Commands that return immediately.
-const INSTANT_COMMANDS: [&str; 13] =
+const INSTANTLY_RETURNING_COMMANDS: [&str; 13] =
     ["echo", "printf", "touch", "rm", "true", ":", "set", "cd", "exit", "wait", "fi", "done", "}"];
 
 /// Interprets a `preStop` handler.
@@ -45,10 +45,10 @@ const INSTANT_COMMANDS: [&str; 13] =
 /// of a lifecycle hook fails.
 pub(in crate::import) fn analyze_pre_stop_hook(hook: YamlRef<'_>) -> PreStopEffect {
     if let Some(seconds) = hook.u64_at("sleep.seconds") {
-        return PreStopEffect::Sleeps { millis: seconds.saturating_mul(1000), native: true };
+        return PreStopEffect::Sleeps { millis: seconds.saturating_mul(1000), is_sleep_action: true };
     }
     if hook.field("httpGet").is_some() {
-        return SINGLE_REQUEST_HOOK;
+        return SINGLE_REQUEST_HOOK_EFFECT;
     }
     if hook.field("tcpSocket").is_some() {
         return PreStopEffect::NoDelay { reason: "uses tcpSocket, which the kubelet does not support in hooks" };
@@ -81,29 +81,29 @@ pub(in crate::import) fn hook_only_sleeps(hook: YamlRef<'_>) -> bool {
 enum HookCommandEffect {
     /// Sleeps for this many milliseconds.
     Sleep(u64),
-    /// Does work whose duration must be estimated.
-    Work(PreStopEffect),
-    /// Makes the server stop accepting connections.
-    Stop,
-    /// Returns immediately.
-    Instant,
+    /// The hook command does work whose duration must be estimated.
+    EstimatedWork(PreStopEffect),
+    /// The hook command makes the server stop accepting connections.
+    StopsServer,
+    /// The hook command returns immediately.
+    ReturnsImmediately,
 }
 
 /// Combines the steps of a preStop hook. Only the time before the server is stopped counts.
 fn combined_hook_effect(steps: &[HookCommandEffect]) -> PreStopEffect {
-    let serving = steps.iter().take_while(|step| **step != HookCommandEffect::Stop);
+    let serving = steps.iter().take_while(|step| **step != HookCommandEffect::StopsServer);
     let (mut slept, mut work) = (0_u64, None);
     for step in serving {
         match step {
             HookCommandEffect::Sleep(millis) => slept = slept.saturating_add(*millis),
-            HookCommandEffect::Work(hook) => work = work.or(Some(*hook)),
-            HookCommandEffect::Stop | HookCommandEffect::Instant => {}
+            HookCommandEffect::EstimatedWork(hook) => work = work.or(Some(*hook)),
+            HookCommandEffect::StopsServer | HookCommandEffect::ReturnsImmediately => {}
         }
     }
     match work {
-        _ if slept > 0 => PreStopEffect::Sleeps { millis: slept, native: false },
+        _ if slept > 0 => PreStopEffect::Sleeps { millis: slept, is_sleep_action: false },
         Some(hook) => hook,
-        None if steps.contains(&HookCommandEffect::Stop) => {
+        None if steps.contains(&HookCommandEffect::StopsServer) => {
             PreStopEffect::NoDelay { reason: "stops the server before it waits" }
         }
         None => {
@@ -144,9 +144,11 @@ fn shell_script_effects(text: &str) -> Vec<HookCommandEffect> {
                 command.split_whitespace().map(|it| it.trim_matches(['"', '\'', '(', ')'])).collect();
             let rest = skip_leading_words(&words, &SHELL_KEYWORDS);
             steps.push(match classify_hook_command(skip_leading_words(rest, &WRAPPER_COMMANDS)) {
-                HookCommandEffect::Sleep(_) | HookCommandEffect::Work(_) if is_detached => HookCommandEffect::Instant,
+                HookCommandEffect::Sleep(_) | HookCommandEffect::EstimatedWork(_) if is_detached => {
+                    HookCommandEffect::ReturnsImmediately
+                }
                 HookCommandEffect::Sleep(millis) if rest.len() < words.len() => {
-                    HookCommandEffect::Work(PreStopEffect::Estimated {
+                    HookCommandEffect::EstimatedWork(PreStopEffect::Estimated {
                         millis,
                         reason: "estimate; the preStop hook sleeps in a loop or under a condition, counted once",
                     })
@@ -159,33 +161,32 @@ fn shell_script_effects(text: &str) -> Vec<HookCommandEffect> {
 }
 
 fn classify_hook_command(command: &[&str]) -> HookCommandEffect {
-    let Some((program, arguments)) = command.split_first() else { return HookCommandEffect::Instant };
+    let Some((program, arguments)) = command.split_first() else { return HookCommandEffect::ReturnsImmediately };
     let has = |words: &[&str]| arguments.iter().any(|argument| words.contains(argument));
-    let work = |millis, reason| HookCommandEffect::Work(PreStopEffect::Estimated { millis, reason });
+    let work = |millis, reason| HookCommandEffect::EstimatedWork(PreStopEffect::Estimated { millis, reason });
     match base_name(program) {
         "sleep" => match arguments.first() {
-            Some(duration) if duration.contains('$') => HookCommandEffect::Work(UNKNOWN_DURATION_HOOK),
+            Some(duration) if duration.contains('$') => HookCommandEffect::EstimatedWork(UNKNOWN_DURATION_HOOK),
             duration => duration
                 .and_then(|it| parse_sleep_operand_millis(it))
-                .map_or(HookCommandEffect::Instant, HookCommandEffect::Sleep),
+                .map_or(HookCommandEffect::ReturnsImmediately, HookCommandEffect::Sleep),
         },
-        "kill" | "pkill" | "killall" if has(&["-0"]) => HookCommandEffect::Instant,
-        "kill" | "pkill" | "killall" | "wait-shutdown" => HookCommandEffect::Stop,
+        "kill" | "pkill" | "killall" if has(&["-0"]) => HookCommandEffect::ReturnsImmediately,
+        "kill" | "pkill" | "killall" | "wait-shutdown" => HookCommandEffect::StopsServer,
         "nginx" | "openresty" | "apachectl" | "apache2ctl" | "httpd" if has(&["quit", "stop", "graceful-stop"]) => {
-            HookCommandEffect::Stop
+            HookCommandEffect::StopsServer
         }
         "pg_ctl" | "mysqladmin" | "redis-cli" | "rabbitmqctl" if has(&["stop", "stop_app", "shutdown"]) => {
-            HookCommandEffect::Stop
+            HookCommandEffect::StopsServer
         }
-        "nodetool" if has(&["drain"]) => HookCommandEffect::Stop,
+        "nodetool" if has(&["drain"]) => HookCommandEffect::StopsServer,
         "nodetool" => work(30_000, "estimated time for `nodetool` to hand over a Cassandra node's data"),
         "rabbitmqctl" | "rabbitmq-upgrade" => work(15_000, "estimated time for RabbitMQ to hand over its queues"),
         "calico-node" => work(1_000, "estimated time for Calico to mark its node as shutting down"),
-        "curl" | "wget" => HookCommandEffect::Work(SINGLE_REQUEST_HOOK),
-        name if INSTANT_COMMANDS.contains(&name) => HookCommandEffect::Instant,
-        _ => {
-            sleep_call_millis(command).map_or(HookCommandEffect::Work(UNKNOWN_DURATION_HOOK), HookCommandEffect::Sleep)
-        }
+        "curl" | "wget" => HookCommandEffect::EstimatedWork(SINGLE_REQUEST_HOOK_EFFECT),
+        name if INSTANTLY_RETURNING_COMMANDS.contains(&name) => HookCommandEffect::ReturnsImmediately,
+        _ => sleep_call_millis(command)
+            .map_or(HookCommandEffect::EstimatedWork(UNKNOWN_DURATION_HOOK), HookCommandEffect::Sleep),
     }
 }
 
@@ -217,7 +218,7 @@ mod tests {
 
     fn with_parsed_yaml<T>(text: &str, interpret: impl Fn(YamlRef<'_>) -> T) -> T {
         let node = parse_documents(text, 1, &mut Vec::new()).expect("it is YAML").remove(0);
-        interpret(YamlRef { file: 0, node: &node })
+        interpret(YamlRef { file_index: 0, node: &node })
     }
 
     fn analyze_exec_hook(command: &str) -> PreStopEffect {
@@ -236,16 +237,20 @@ mod tests {
             ("sh, -c, 'sleep 10 & wait'", 10_000),
             ("python, -c, 'import time; time.sleep(12)'", 12_000),
         ] {
-            assert_eq!(analyze_exec_hook(command), PreStopEffect::Sleeps { millis, native: false }, "{command}");
+            assert_eq!(
+                analyze_exec_hook(command),
+                PreStopEffect::Sleeps { millis, is_sleep_action: false },
+                "{command}"
+            );
         }
         assert_eq!(
             with_parsed_yaml("sleep: {seconds: 20}", analyze_pre_stop_hook),
-            PreStopEffect::Sleeps { millis: 20_000, native: true }
+            PreStopEffect::Sleeps { millis: 20_000, is_sleep_action: true }
         );
     }
 
     #[test]
-    fn a_hook_that_fails_or_stops_the_server_first_delays_nothing() {
+    fn a_hook_that_fails_or_stops_the_server_first_does_not_delay_sigterm() {
         for command in [
             "'sleep 15'",
             "sh, -c, sleep, '15'",

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::App;
-use crate::config::selector::{Operator, Requirement, Selector};
+use crate::config::selector::{LabelRequirement, Operator, Selector};
 use crate::import::kinds::Kind;
 
 /// Workload indices by namespace and pod label.
@@ -14,11 +14,11 @@ pub(super) struct WorkloadLabelIndex<'a> {
 
 #[derive(Debug, Default)]
 struct NamespaceWorkloadIndex<'a> {
-    all: Vec<usize>,
+    workload_indexes: Vec<usize>,
     /// The workloads that are custom resources, whose pod labels are unknown.
-    operated: Vec<usize>,
+    custom_resources: Vec<usize>,
     /// The workloads by the key and value of each label on their pod template or live pods.
-    labelled: BTreeMap<&'a str, BTreeMap<&'a str, Vec<usize>>>,
+    by_label: BTreeMap<&'a str, BTreeMap<&'a str, Vec<usize>>>,
 }
 
 impl<'a> WorkloadLabelIndex<'a> {
@@ -26,10 +26,10 @@ impl<'a> WorkloadLabelIndex<'a> {
         let mut namespaces: BTreeMap<&str, NamespaceWorkloadIndex<'_>> = BTreeMap::new();
         for (index, app) in apps.iter().enumerate() {
             let namespace = namespaces.entry(app.object.namespace).or_default();
-            namespace.all.push(index);
-            namespace.operated.extend((app.object.kind == Kind::Other).then_some(index));
+            namespace.workload_indexes.push(index);
+            namespace.custom_resources.extend((app.object.kind == Kind::Other).then_some(index));
             for (key, value) in app.labels.iter().copied().chain(app.pods.iter().flat_map(|pod| pod.labels())) {
-                let apps = namespace.labelled.entry(key).or_default().entry(value).or_default();
+                let apps = namespace.by_label.entry(key).or_default().entry(value).or_default();
                 apps.extend((apps.last() != Some(&index)).then_some(index));
             }
         }
@@ -38,22 +38,23 @@ impl<'a> WorkloadLabelIndex<'a> {
 
     /// Returns the indices of the workloads in a namespace, in ascending order.
     pub(super) fn workload_indices_in_namespace(&self, namespace: &str) -> &[usize] {
-        self.namespaces.get(namespace).map_or(&[], |namespace| &namespace.all)
+        self.namespaces.get(namespace).map_or(&[], |namespace| &namespace.workload_indexes)
     }
 
     /// A superset of the workloads in `namespace` that have a pod which `selector` matches, in ascending order.
     pub(super) fn candidate_workload_indices(&self, namespace: &str, selector: &Selector) -> Vec<usize> {
         let Some(namespace) = self.namespaces.get(namespace) else { return Vec::new() };
-        let lists_of = |rule: &Requirement| {
-            let Operator::In(values) = &rule.test else { return None };
-            let by_value = namespace.labelled.get(rule.key.as_str());
+        let lists_of = |rule: &LabelRequirement| {
+            let Operator::In(values) = &rule.operator else { return None };
+            let by_value = namespace.by_label.get(rule.key.as_str());
             Some(values.iter().filter_map(|value| by_value?.get(value.as_str())).collect::<Vec<_>>())
         };
         let size = |lists: &Vec<&Vec<usize>>| lists.iter().map(|list| list.len()).sum::<usize>();
-        let Some(narrowest) = selector.rules.iter().filter_map(lists_of).min_by_key(size) else {
-            return namespace.all.clone();
+        let Some(narrowest) = selector.requirements.iter().filter_map(lists_of).min_by_key(size) else {
+            return namespace.workload_indexes.clone();
         };
-        let mut candidates: Vec<usize> = narrowest.into_iter().flatten().chain(&namespace.operated).copied().collect();
+        let mut candidates: Vec<usize> =
+            narrowest.into_iter().flatten().chain(&namespace.custom_resources).copied().collect();
         candidates.sort_unstable();
         candidates.dedup();
         candidates

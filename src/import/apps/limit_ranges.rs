@@ -22,7 +22,7 @@ fn millicores_or_mib_at(yaml: YamlRef<'_>, path: &str, resource: &str) -> Option
 }
 
 fn limits_of_type<'a>(limit_range: &Object<'a>, kind: &'static str) -> impl Iterator<Item = YamlRef<'a>> {
-    limit_range.at.items_at("spec.limits").filter(move |item| item.text_at("type") == Some(kind))
+    limit_range.yaml.items_at("spec.limits").filter(move |item| item.text_at("type") == Some(kind))
 }
 
 /// A container's request and limit after the namespace's LimitRanges have filled in their defaults.
@@ -73,7 +73,7 @@ fn violates_limit(
 ) -> bool {
     let below = |min: u32| request.is_none_or(|request| request < min) || limit.is_some_and(|limit| limit < min);
     let above = |max: u32| limit.is_none_or(|limit| limit > max) || request.is_some_and(|request| request > max);
-    // Parsing the ratio as a CPU quantity gives it in thousandths.
+    // Parse `maxLimitRequestRatio` as a CPU quantity to get the ratio in thousandths.
     let ratio = limit_range_item
         .get("maxLimitRequestRatio")
         .and_then(|at| at.field(resource)?.text())

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::ColdSort;
+use crate::base::DynSort;
 use crate::import::objects::Object;
 
 /// Finds the objects that other objects refer to. Kinds are spelled as in the API.
@@ -15,12 +15,12 @@ impl<'a> ObjectIndex<'a> {
     pub(in crate::import) fn new(objects: &[Object<'a>]) -> ObjectIndex<'a> {
         let mut by_kind: BTreeMap<&str, BTreeMap<&str, Vec<Object<'a>>>> = BTreeMap::new();
         for object in objects {
-            by_kind.entry(object.word).or_default().entry(object.name).or_default().push(*object);
+            by_kind.entry(object.kind_name).or_default().entry(object.name).or_default().push(*object);
         }
         by_kind
             .values_mut()
             .flat_map(BTreeMap::values_mut)
-            .for_each(|all| all.cold_sort_by_key(|object| object.namespace));
+            .for_each(|all| all.dyn_sort_by_key(|object| object.namespace));
         ObjectIndex { by_kind }
     }
 
@@ -54,7 +54,7 @@ impl<'a> ObjectIndex<'a> {
     pub(super) fn find_default_class_object(&self, kind: &str, marker_annotations: &[&str]) -> Option<Object<'a>> {
         let is_default =
             |class: &Object<'_>| marker_annotations.iter().any(|name| class.annotation(name) == Some("true"));
-        let created = |class: &Object<'a>| class.at.text_at("metadata.creationTimestamp");
+        let created = |class: &Object<'a>| class.yaml.text_at("metadata.creationTimestamp");
         self.all_of_kind(kind).filter(is_default).min_by_key(|class| std::cmp::Reverse(created(class)))
     }
 }

@@ -11,62 +11,64 @@ use crate::import::tree::YamlRef;
 use crate::import::yaml::parse_documents;
 
 /// The pod annotation that overrides Istio's proxy configuration.
-pub(in crate::import) const ISTIO_CONFIG: &str = "proxy.istio.io/config";
+pub(in crate::import) const ISTIO_PROXY_CONFIG_ANNOTATION: &str = "proxy.istio.io/config";
 
 /// How to recognize a service mesh's sidecar proxy, and how that proxy shuts down.
 struct MeshProxyConventions {
     /// The name of the proxy's container.
-    proxy: &'static str,
+    container_name: &'static str,
     /// The annotations and labels that enable injection, in order of precedence: the pod's, then the namespace's.
-    marks: &'static [&'static str],
+    injection_markers: &'static [&'static str],
     /// The annotations that make the proxy a native sidecar.
-    native: &'static [&'static str],
+    native_sidecar_annotations: &'static [&'static str],
     /// The first Kubernetes minor version on which the proxy is a native sidecar by default.
-    native_from: Option<u16>,
+    native_since_k8s_minor: Option<u16>,
     /// How long the proxy keeps accepting connections after SIGTERM, in seconds.
-    accepts: u64,
+    accept_seconds_after_sigterm: u64,
     /// The annotation that makes the proxy wait in a preStop hook for a number of seconds.
-    waits: Option<&'static str>,
+    exit_delay_annotation: Option<&'static str>,
 }
 
-const MESHES: [MeshProxyConventions; 2] = [
+const KNOWN_SERVICE_MESHES: [MeshProxyConventions; 2] = [
     // Sources: istio `pkg/envoy/agent.go` terminate (terminationDrainDuration, 5 s); upgrade notes of Istio 1.27.
     MeshProxyConventions {
-        proxy: "istio-proxy",
-        marks: &["sidecar.istio.io/inject", "istio-injection", "istio.io/rev"],
-        native: &["sidecar.istio.io/nativeSidecar"],
-        native_from: Some(33),
-        accepts: 5,
-        waits: None,
+        container_name: "istio-proxy",
+        injection_markers: &["sidecar.istio.io/inject", "istio-injection", "istio.io/rev"],
+        native_sidecar_annotations: &["sidecar.istio.io/nativeSidecar"],
+        native_since_k8s_minor: Some(33),
+        accept_seconds_after_sigterm: 5,
+        exit_delay_annotation: None,
     },
     // Source: linkerd.io, proxy configuration reference.
     MeshProxyConventions {
-        proxy: "linkerd-proxy",
-        marks: &["linkerd.io/inject"],
-        native: &[
+        container_name: "linkerd-proxy",
+        injection_markers: &["linkerd.io/inject"],
+        native_sidecar_annotations: &[
             "config.linkerd.io/proxy-enable-native-sidecar",
             "config.beta.linkerd.io/proxy-enable-native-sidecar",
             "config.alpha.linkerd.io/proxy-enable-native-sidecar",
         ],
-        native_from: None,
-        accepts: 0,
-        waits: Some("config.alpha.linkerd.io/proxy-wait-before-exit-seconds"),
+        native_since_k8s_minor: None,
+        accept_seconds_after_sigterm: 0,
+        exit_delay_annotation: Some("config.alpha.linkerd.io/proxy-wait-before-exit-seconds"),
     },
 ];
 
 /// Whether a container is the proxy of a mesh.
 pub(in crate::import) fn is_mesh_proxy(container: &YamlRef<'_>) -> bool {
-    MESHES.iter().any(|mesh| container.text_at("name") == Some(mesh.proxy))
+    KNOWN_SERVICE_MESHES.iter().any(|mesh| container.text_at("name") == Some(mesh.container_name))
 }
 
 /// Sets `sidecar` if the pod spec contains a mesh proxy or the mesh will inject one.
 pub(in crate::import) fn add_sidecar_key<'a>(app: &mut App<'a>, lookup: &ObjectIndex<'a>, version: Option<Version>) {
-    let serves = matches!(app.shape, WorkloadKind::Deployment | WorkloadKind::StatefulSet | WorkloadKind::DaemonSet);
+    let serves =
+        matches!(app.workload_kind, WorkloadKind::Deployment | WorkloadKind::StatefulSet | WorkloadKind::DaemonSet);
     // A mesh gateway consists only of the proxy, and pods on the host network get no sidecar.
-    if !serves || app.containers().all(|container| is_mesh_proxy(&container)) || app.pod.is_true_at("hostNetwork") {
+    if !serves || app.containers().all(|container| is_mesh_proxy(&container)) || app.pod_spec.is_true_at("hostNetwork")
+    {
         return;
     }
-    for mesh in &MESHES {
+    for mesh in &KNOWN_SERVICE_MESHES {
         if let Some((value, origin)) =
             existing_sidecar_toml_value(app, mesh).or_else(|| injected_sidecar_toml_value(app, lookup, mesh, version))
         {
@@ -86,17 +88,18 @@ fn sidecar_toml_value(is_native: bool, pre_stop_seconds: u64) -> String {
 
 /// Returns the `sidecar` value for a proxy that is already in the pod spec, as in a live pod.
 fn existing_sidecar_toml_value(app: &App<'_>, mesh: &MeshProxyConventions) -> Option<(String, Origin)> {
-    let proxy = app.containers().find(|container| container.text_at("name") == Some(mesh.proxy))?;
+    let proxy = app.containers().find(|container| container.text_at("name") == Some(mesh.container_name))?;
     let waits =
         proxy.get("lifecycle.preStop").map_or(0, |at| analyze_pre_stop_hook(at).sigterm_delay_millis().div_ceil(1000));
     let native = proxy.text_at("restartPolicy") == Some("Always");
-    Some((sidecar_toml_value(native, waits + mesh.accepts), Origin::Taken(proxy.location())))
+    Some((sidecar_toml_value(native, waits + mesh.accept_seconds_after_sigterm), Origin::Taken(proxy.location())))
 }
 
 /// An annotation or label of the workload's pods, or else of their namespace.
 fn pod_or_namespace_metadata_value<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>, name: &str) -> Option<&'a str> {
-    let namespace = lookup.get_cluster_scoped("Namespace", app.object.namespace).and_then(|it| it.at.field("metadata"));
-    let owners = [app.object.at.get("spec.template.metadata"), namespace].into_iter().flatten();
+    let namespace =
+        lookup.get_cluster_scoped("Namespace", app.object.namespace).and_then(|it| it.yaml.field("metadata"));
+    let owners = [app.object.yaml.get("spec.template.metadata"), namespace].into_iter().flatten();
     let tables = owners.flat_map(|at| ["annotations", "labels"].map(|table| at.field(table)));
     tables.flatten().find_map(|table| table.field(name)?.text())
 }
@@ -107,8 +110,10 @@ fn sidecar_injection_marker<'a>(
     lookup: &ObjectIndex<'a>,
     mesh: &MeshProxyConventions,
 ) -> Option<&'static str> {
-    let (mark, word) =
-        mesh.marks.iter().find_map(|name| Some((*name, pod_or_namespace_metadata_value(app, lookup, name)?)))?;
+    let (mark, word) = mesh
+        .injection_markers
+        .iter()
+        .find_map(|name| Some((*name, pod_or_namespace_metadata_value(app, lookup, name)?)))?;
     (!matches!(word, "false" | "disabled")).then_some(mark)
 }
 
@@ -120,24 +125,27 @@ fn injected_sidecar_toml_value<'a>(
     version: Option<Version>,
 ) -> Option<(String, Origin)> {
     let mark = sidecar_injection_marker(app, lookup, mesh)?;
-    let by_version = || mesh.native_from.zip(version).is_some_and(|(from, version)| version.at_least(1, from));
+    let by_version =
+        || mesh.native_since_k8s_minor.zip(version).is_some_and(|(from, version)| version.at_least(1, from));
     let native = mesh
-        .native
+        .native_sidecar_annotations
         .iter()
         .find_map(|name| pod_or_namespace_metadata_value(app, lookup, name))
         .map_or_else(by_version, |it| it == "true");
-    let configured = match mesh.waits {
+    let configured = match mesh.exit_delay_annotation {
         Some(name) => pod_or_namespace_metadata_value(app, lookup, name).and_then(|seconds| seconds.parse().ok()),
         None => istio_drain_seconds(app),
     };
     let kind = if native { "a native sidecar" } else { "a regular container" };
-    let reason = format!("`{mark}` makes the service mesh inject {} into each pod; simulated as {kind}", mesh.proxy);
-    Some((sidecar_toml_value(native, configured.unwrap_or(mesh.accepts)), Origin::assumed(reason)))
+    let reason =
+        format!("`{mark}` makes the service mesh inject {} into each pod; simulated as {kind}", mesh.container_name);
+    Some((sidecar_toml_value(native, configured.unwrap_or(mesh.accept_seconds_after_sigterm)), Origin::assumed(reason)))
 }
 
-/// `terminationDrainDuration` in the pods' [`ISTIO_CONFIG`], which is YAML or JSON, in whole seconds.
+/// `terminationDrainDuration` in the pods' [`ISTIO_PROXY_CONFIG_ANNOTATION`], which is YAML or JSON, in whole seconds.
 fn istio_drain_seconds(app: &App<'_>) -> Option<u64> {
-    let config = app.object.at.get("spec.template.metadata.annotations")?.field(ISTIO_CONFIG)?.text()?;
+    let config =
+        app.object.yaml.get("spec.template.metadata.annotations")?.field(ISTIO_PROXY_CONFIG_ANNOTATION)?.text()?;
     let config = parse_documents(config, 1, &mut Vec::new()).ok()?;
     let duration = span(config.first()?.child("terminationDrainDuration")?.text()?).ok()?;
     Some(duration.as_secs_f64() as u64)
@@ -146,9 +154,9 @@ fn istio_drain_seconds(app: &App<'_>) -> Option<u64> {
 /// The pod annotations that configure an injected proxy.
 pub(in crate::import) struct MeshProxyAnnotationNames {
     /// The annotation that makes the proxy a native sidecar.
-    pub(in crate::import) native: &'static str,
-    /// The annotation that delays the proxy's shutdown, in seconds. `None` for Istio, which uses [`ISTIO_CONFIG`].
-    pub(in crate::import) waits: Option<&'static str>,
+    pub(in crate::import) native_sidecar: &'static str,
+    /// The annotation that delays the proxy's shutdown, in seconds. `None` for Istio, which uses [`ISTIO_PROXY_CONFIG_ANNOTATION`].
+    pub(in crate::import) exit_delay: Option<&'static str>,
 }
 
 /// Returns the annotations that configure the injected proxy, or `None` if no mesh injects one.
@@ -156,15 +164,15 @@ pub(in crate::import) fn mesh_proxy_annotation_names<'a>(
     app: &App<'a>,
     lookup: &ObjectIndex<'a>,
 ) -> Option<MeshProxyAnnotationNames> {
-    let mesh = MESHES.iter().find(|mesh| {
+    let mesh = KNOWN_SERVICE_MESHES.iter().find(|mesh| {
         existing_sidecar_toml_value(app, mesh).is_none() && sidecar_injection_marker(app, lookup, mesh).is_some()
     })?;
     // Unless the pods already use one, pick the last native-sidecar annotation: it is the oldest, so most versions of
     // the mesh support it.
     let native = mesh
-        .native
+        .native_sidecar_annotations
         .iter()
         .find(|name| pod_or_namespace_metadata_value(app, lookup, name).is_some())
-        .or(mesh.native.last())?;
-    Some(MeshProxyAnnotationNames { native, waits: mesh.waits })
+        .or(mesh.native_sidecar_annotations.last())?;
+    Some(MeshProxyAnnotationNames { native_sidecar: native, exit_delay: mesh.exit_delay_annotation })
 }

@@ -57,7 +57,7 @@ pub(super) enum WorkloadKind {
 }
 
 impl WorkloadKind {
-    /// Returns the value of `kind` in a scenario.
+    /// Returns the kind's name as it is written in a scenario's `kind` key.
     pub(super) const fn as_str(self) -> &'static str {
         match self {
             WorkloadKind::Deployment => "Deployment",
@@ -76,14 +76,14 @@ pub(super) struct App<'a> {
     pub(super) name: String,
     /// The Kubernetes object that defines the workload.
     pub(super) object: Object<'a>,
-    pub(super) shape: WorkloadKind,
+    pub(super) workload_kind: WorkloadKind,
     /// The pod spec. For a custom resource, its own `spec`.
-    pub(super) pod: YamlRef<'a>,
+    pub(super) pod_spec: YamlRef<'a>,
     /// The labels of the workload's pods.
     pub(super) labels: Labels<'a>,
     pub(super) replicas: Sourced<u32>,
     /// The PodDisruptionBudget that selects the workload's pods and no others.
-    pub(super) budget: Option<Object<'a>>,
+    pub(super) pdb: Option<Object<'a>>,
     /// The workload's Pod objects in the input, except terminating and finished ones.
     pub(super) pods: Vec<Object<'a>>,
     pub(super) table: ScenarioTable,
@@ -94,7 +94,7 @@ impl<'a> App<'a> {
     pub(super) fn containers(&self) -> impl Iterator<Item = YamlRef<'a>> + Clone + use<'a> {
         // Since Kubernetes 1.29, an init container with `restartPolicy: Always` runs alongside the regular containers.
         let sidecar = |at: &YamlRef<'a>| at.text_at("restartPolicy") == Some("Always");
-        self.pod.items_at("containers").chain(self.pod.items_at("initContainers").filter(sidecar))
+        self.pod_spec.items_at("containers").chain(self.pod_spec.items_at("initContainers").filter(sidecar))
     }
 
     /// Which of the workload's pods a selector in `namespace` matches. Live pods can have labels that their template
@@ -116,7 +116,7 @@ impl<'a> App<'a> {
 
     /// Whether the workload receives simulated requests, from its own clients or as a proxy.
     pub(super) fn has_clients(&self) -> bool {
-        self.table.rows.iter().any(|row| row.key.starts_with("traffic.") || row.key == "router")
+        self.table.lines.iter().any(|row| row.key.starts_with("traffic.") || row.key == "router")
     }
 }
 

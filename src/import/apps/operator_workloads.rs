@@ -29,14 +29,14 @@ const POD_RELATED_FIELDS: [&str; 13] = [
 
 /// Whether the object is a custom resource with a pod count and pod-related fields.
 pub(in crate::import) fn is_operator_workload(object: &Object<'_>) -> bool {
-    let spec = object.at.field("spec");
+    let spec = object.yaml.field("spec");
     object.kind == Kind::Other
         && declared_pod_count(object).is_some()
         && spec.is_some_and(|spec| POD_RELATED_FIELDS.iter().any(|mark| spec.field(mark).is_some()))
 }
 
 fn declared_pod_count(object: &Object<'_>) -> Option<Sourced<u32>> {
-    let counts = POD_COUNT_PATHS.iter().filter_map(|path| object.at.get(path));
+    let counts = POD_COUNT_PATHS.iter().filter_map(|path| object.yaml.get(path));
     counts.filter_map(|at| Some(Sourced::from_input(u32::try_from(at.as_int()?).ok()?, at.location()))).next()
 }
 
@@ -47,20 +47,20 @@ pub(in crate::import) fn find_operator_workloads<'a>(objects: &[Object<'a>], app
             app.object.name.contains(object.name) && app.object.namespace == object.namespace && !app.labels.is_empty()
         };
         let owned = |app: &App<'_>| {
-            app.object.owner_kind_and_name().is_some_and(|(kind, name)| kind == object.word && name == object.name)
+            app.object.owner_kind_and_name().is_some_and(|(kind, name)| kind == object.kind_name && name == object.name)
         };
-        apps.iter().any(|app| owned(app) || app.object.word == object.word && of_it(app))
+        apps.iter().any(|app| owned(app) || app.object.kind_name == object.kind_name && of_it(app))
     };
     let app = |object: &Object<'a>| {
         let (name, labels, table) = (String::new(), Vec::new(), ScenarioTable::default());
         Some(App {
             name,
             object: *object,
-            shape: WorkloadKind::StatefulSet,
-            pod: object.at.field("spec")?,
+            workload_kind: WorkloadKind::StatefulSet,
+            pod_spec: object.yaml.field("spec")?,
             labels,
             replicas: declared_pod_count(object)?,
-            budget: None,
+            pdb: None,
             pods: Vec::new(),
             table,
         })
@@ -71,7 +71,7 @@ pub(in crate::import) fn find_operator_workloads<'a>(objects: &[Object<'a>], app
 /// Whether a PodDisruptionBudget's selector appears to target a custom resource's pods: it mentions the resource's
 /// kind, and one of its values is the resource's name or ends with it.
 pub(in crate::import) fn selector_targets_custom_resource(selector: &Selector, app: &App<'_>) -> bool {
-    let (kind, name) = (app.object.word.to_lowercase(), app.object.name);
+    let (kind, name) = (app.object.kind_name.to_lowercase(), app.object.name);
     let named = selector.values().any(|value| value == name || value.ends_with(&format!("-{name}")));
     let of_kind = || selector.keys().chain(selector.values()).any(|word| word.to_lowercase().contains(&kind));
     named && of_kind()

@@ -12,8 +12,8 @@ use crate::import::selector::Selector;
 use crate::import::tables::{Origin, ScenarioTable, toml_string};
 use crate::import::tree::YamlRef;
 
-const MIN_AVAILABLE: &str = "min_available";
-const MAX_UNAVAILABLE: &str = "max_unavailable";
+const MIN_AVAILABLE_KEY: &str = "min_available";
+const MAX_UNAVAILABLE_KEY: &str = "max_unavailable";
 
 /// The `minAvailable` or `maxUnavailable` of a PodDisruptionBudget, as a key and value of a scenario.
 #[derive(Clone, Debug)]
@@ -24,21 +24,22 @@ struct PdbLimit {
 }
 
 impl PdbLimit {
-    /// Reads the limit of a PodDisruptionBudget. The error text continues a sentence that starts with "it".
+    /// Reads a PodDisruptionBudget's `minAvailable` or `maxUnavailable`. The error is a phrase about the PDB, such as
+    /// "sets both minAvailable and maxUnavailable".
     fn from_pdb(pdb: &Object<'_>) -> Result<PdbLimit, &'static str> {
-        let (key, at) = match (pdb.at.get("spec.minAvailable"), pdb.at.get("spec.maxUnavailable")) {
+        let (key, at) = match (pdb.yaml.get("spec.minAvailable"), pdb.yaml.get("spec.maxUnavailable")) {
             (Some(_), Some(_)) => {
                 return Err("sets both minAvailable and maxUnavailable, which the API server rejects");
             }
-            (Some(at), None) => (MIN_AVAILABLE, at),
-            (None, Some(at)) => (MAX_UNAVAILABLE, at),
+            (Some(at), None) => (MIN_AVAILABLE_KEY, at),
+            (None, Some(at)) => (MAX_UNAVAILABLE_KEY, at),
             // The API server accepts a PDB with neither `minAvailable` nor `maxUnavailable`, and then allows no
             // disruptions. Measured on Kubernetes 1.34.3.
             (None, None) => {
                 return Ok(PdbLimit {
-                    key: MAX_UNAVAILABLE,
+                    key: MAX_UNAVAILABLE_KEY,
                     value: "0".to_owned(),
-                    origin: Origin::Taken(pdb.at.location()),
+                    origin: Origin::Taken(pdb.yaml.location()),
                 });
             }
         };
@@ -50,8 +51,8 @@ impl PdbLimit {
     /// from the whole workload.
     fn equivalent_for_whole_workload(self, selected_pod_count: usize) -> PdbLimit {
         match self.value.parse::<usize>() {
-            Ok(least) if self.key == MIN_AVAILABLE => PdbLimit {
-                key: MAX_UNAVAILABLE,
+            Ok(least) if self.key == MIN_AVAILABLE_KEY => PdbLimit {
+                key: MAX_UNAVAILABLE_KEY,
                 value: selected_pod_count.saturating_sub(least).to_string(),
                 origin: Origin::assumed(format!(
                     "the PodDisruptionBudget requires {least} of the {selected_pod_count} pods it selects"
@@ -71,8 +72,8 @@ fn workloads_selected_by_pdb(
     apps: &[App<'_>],
     labels: &WorkloadLabelIndex<'_>,
 ) -> Vec<(usize, SelectedPodCount)> {
-    let selector = pdb.at.get("spec.selector").map(Selector::from_label_selector);
-    let Some(selector) = selector.filter(|it| !(it.is_empty() && pdb.api.ends_with("v1beta1"))) else {
+    let selector = pdb.yaml.get("spec.selector").map(Selector::from_label_selector);
+    let Some(selector) = selector.filter(|it| !(it.is_empty() && pdb.api_version.ends_with("v1beta1"))) else {
         return Vec::new();
     };
     let selection = |app: &App<'_>| {
@@ -93,8 +94,8 @@ fn workloads_selected_by_pdb(
 /// `metadata.namespace`. `kubectl apply --namespace`, Helm and kustomize would put the two objects in the same
 /// namespace.
 fn pdb_missing_namespace_gap(pdb: &Object<'_>, apps: &[App<'_>]) -> Option<Gap> {
-    let selector = pdb.at.get("spec.selector").map(Selector::from_label_selector)?;
-    let has_namespace = |object: &Object<'_>| object.at.get("metadata.namespace").is_some();
+    let selector = pdb.yaml.get("spec.selector").map(Selector::from_label_selector)?;
+    let has_namespace = |object: &Object<'_>| object.yaml.get("metadata.namespace").is_some();
     let mut others = apps.iter().filter(|app| has_namespace(&app.object) != has_namespace(pdb));
     let app = others.find(|app| app.object.namespace != pdb.namespace && selector.fits(&app.labels))?;
     let message = format!(
@@ -146,33 +147,33 @@ pub(in crate::import) fn import_pdbs<'a>(
 ) -> Vec<ScenarioTable> {
     let (mut tables, labels) = (Vec::new(), WorkloadLabelIndex::new(apps));
     let mut names = UniqueNameAllocator::with_reserved(&apps.iter().map(|app| app.name.as_str()).collect::<Vec<_>>());
-    for budget in objects.iter().filter(|object| object.kind == Kind::Budget) {
-        let (chosen, spot) = (workloads_selected_by_pdb(budget, apps, &labels), budget.at.location());
+    for budget in objects.iter().filter(|object| object.kind == Kind::Pdb) {
+        let (chosen, spot) = (workloads_selected_by_pdb(budget, apps, &labels), budget.yaml.location());
         if chosen.is_empty() {
             if let Some(gap) = pdb_missing_namespace_gap(budget, apps) {
-                cluster.gaps.push(gap);
+                cluster.unsimulated_inputs.push(gap);
                 continue;
             }
-            let problem = match budget.at.get("spec.selector") {
+            let problem = match budget.yaml.get("spec.selector") {
                 None => "has no selector, so it protects no pods",
                 Some(_) => "selects no pods in the input; correct its selector, or include its workload",
             };
             cluster.add_unsupported_field("PodDisruptionBudget", format!("`{}` {problem}", budget.name), spot);
-            warn(budget.at, format!("{} {problem}", budget.display_name()));
+            warn(budget.yaml, format!("{} {problem}", budget.display_name()));
             continue;
         }
         let PdbLimit { key, value, origin } = match pdb_limit_to_simulate(budget, &chosen, apps) {
             Ok(rule) => rule,
             Err(gap) => {
-                cluster.gaps.push(gap);
+                cluster.unsimulated_inputs.push(gap);
                 continue;
             }
         };
-        let policy = budget.at.text_at("spec.unhealthyPodEvictionPolicy").filter(|policy| *policy == "AlwaysAllow");
+        let policy = budget.yaml.text_at("spec.unhealthyPodEvictionPolicy").filter(|policy| *policy == "AlwaysAllow");
         match chosen.as_slice() {
             [(only, _)] if !apps[*only].table.has_key("pdb") => {
                 let always = policy.map_or(String::new(), |policy| format!(", unhealthy_pod_eviction = \"{policy}\""));
-                apps[*only].budget = Some(*budget);
+                apps[*only].pdb = Some(*budget);
                 apps[*only].table.add_line("pdb", format!("{{ {key} = {value}{always} }}"), origin);
             }
             several => {
@@ -204,8 +205,8 @@ pub(super) fn pdb_keeps_a_pod_ready(app: &App<'_>) -> bool {
         None => u64::try_from(at.as_int()?).ok(),
     };
     let keeps = |budget: Object<'_>| {
-        let bound = |path| budget.at.get(path).and_then(pods);
+        let bound = |path| budget.yaml.get(path).and_then(pods);
         bound("spec.minAvailable") > Some(0) || bound("spec.maxUnavailable").is_some_and(|most| most < replicas)
     };
-    replicas > 1 && app.budget.is_some_and(keeps)
+    replicas > 1 && app.pdb.is_some_and(keeps)
 }

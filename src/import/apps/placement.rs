@@ -1,7 +1,7 @@
 //! Which nodes a workload's pods may run on: node selectors, required node affinity, `nodeName` and tolerations.
 
 use super::{App, WorkloadKind};
-use crate::config::selector::{HOSTNAME_LABEL, NODE_NAME_FIELD, Operator, Requirement, Selector};
+use crate::config::selector::{HOSTNAME_LABEL, LabelRequirement, NODE_NAME_FIELD, Operator, Selector};
 use crate::config::taint::{Taint, Toleration};
 use crate::import::gaps::{Gap, UnsimulatedPart};
 use crate::import::inventory::NodeInventory;
@@ -9,26 +9,26 @@ use crate::import::kinds::Kind;
 use crate::import::tables::{toml_array, toml_string};
 use crate::import::tree::YamlRef;
 
-const NODE_AFFINITY_TERMS: &str =
+const NODE_AFFINITY_TERMS_PATH: &str =
     "affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms";
 
 /// Sets the workload's `node_selector`, `tolerations` and `preempts` scenario keys from its pod spec.
 pub(in crate::import) fn add_placement_keys(app: &mut App<'_>, inventory: &NodeInventory) {
     // A live Pod has a `nodeName` because it is scheduled, not because it is pinned.
-    let pinned = app.pod.field("nodeName").filter(|at| app.object.kind != Kind::Pod && at.text() != Some(""));
+    let pinned = app.pod_spec.field("nodeName").filter(|at| app.object.kind != Kind::Pod && at.text() != Some(""));
     let tolerations = effective_tolerations(app, pinned.is_some());
     add_node_selector_key(app, pinned, &tolerations, inventory);
-    let spot = pinned.or(app.pod.field("tolerations")).unwrap_or(app.pod).location();
+    let spot = pinned.or(app.pod_spec.field("tolerations")).unwrap_or(app.pod_spec).location();
     if app.table.has_key("addon") && tolerations.iter().any(|it| it.key.is_none()) {
         app.table.add_from_input("tolerate_all", true, spot);
-    } else if tolerations_have_effect(&tolerations, app.shape, inventory) {
+    } else if tolerations_have_effect(&tolerations, app.workload_kind, inventory) {
         app.table.add_from_input(
             "tolerations",
             toml_array(tolerations.iter().map(|it| toml_string(&it.to_string()))),
             spot,
         );
     }
-    if let Some(at) = app.pod.field("preemptionPolicy").filter(|at| at.text() == Some("Never")) {
+    if let Some(at) = app.pod_spec.field("preemptionPolicy").filter(|at| at.text() == Some("Never")) {
         app.table.add_from_input("preempts", false, at.location());
     }
 }
@@ -42,7 +42,7 @@ pub(in crate::import) fn node_selector_terms(pod: YamlRef<'_>) -> Vec<Selector> 
         selector.add_match_expressions(term.items_at("matchExpressions").chain(term.items_at("matchFields")));
         selector
     };
-    let mut terms: Vec<Selector> = pod.items_at(NODE_AFFINITY_TERMS).map(term).collect();
+    let mut terms: Vec<Selector> = pod.items_at(NODE_AFFINITY_TERMS_PATH).map(term).collect();
     if terms.is_empty() && !labels.is_empty() {
         terms.push(labels);
     }
@@ -51,8 +51,8 @@ pub(in crate::import) fn node_selector_terms(pod: YamlRef<'_>) -> Vec<Selector> 
 
 /// Returns a workload's node selector terms, without the node name that the DaemonSet controller adds to each live pod.
 pub(in crate::import) fn workload_node_selector_terms(app: &App<'_>) -> Vec<Selector> {
-    let is_daemon_pod = app.object.kind == Kind::Pod && app.shape == WorkloadKind::DaemonSet;
-    node_selector_terms(app.pod)
+    let is_daemon_pod = app.object.kind == Kind::Pod && app.workload_kind == WorkloadKind::DaemonSet;
+    node_selector_terms(app.pod_spec)
         .into_iter()
         .map(|term| term.without_keys(|key| is_daemon_pod && key == NODE_NAME_FIELD))
         .collect()
@@ -72,25 +72,29 @@ fn add_node_selector_key(
     let mut terms = workload_node_selector_terms(app);
     if let Some(name) = pinned_node_name.and_then(YamlRef::text) {
         terms = vec![Selector {
-            rules: vec![Requirement { key: NODE_NAME_FIELD.to_owned(), test: Operator::In(vec![name.to_owned()]) }],
+            requirements: vec![LabelRequirement {
+                key: NODE_NAME_FIELD.to_owned(),
+                operator: Operator::In(vec![name.to_owned()]),
+            }],
         }];
     }
     let spot = pinned_node_name
-        .or(app.pod.field("nodeSelector"))
-        .or(app.pod.get(NODE_AFFINITY_TERMS))
-        .unwrap_or(app.pod)
+        .or(app.pod_spec.field("nodeSelector"))
+        .or(app.pod_spec.get(NODE_AFFINITY_TERMS_PATH))
+        .unwrap_or(app.pod_spec)
         .location();
     let unknown = terms
         .iter()
         .flat_map(Selector::keys)
-        .find(|key| !inventory.knows_nodes_with_label(key) && !is_os_or_arch_label(key))
+        .find(|key| !inventory.has_node_data_for_label(key) && !is_os_or_arch_label(key))
         .map(str::to_owned);
-    let names_nodes = |rule: &Requirement| {
-        matches!(rule.test, Operator::In(_)) && [HOSTNAME_LABEL, NODE_NAME_FIELD].contains(&rule.key.as_str())
+    let names_nodes = |rule: &LabelRequirement| {
+        matches!(rule.operator, Operator::In(_)) && [HOSTNAME_LABEL, NODE_NAME_FIELD].contains(&rule.key.as_str())
     };
-    let is_pinned_to_unknown = !inventory.has_real_labels && terms.iter().flat_map(|term| &term.rules).any(names_nodes);
+    let is_pinned_to_unknown =
+        !inventory.has_real_labels && terms.iter().flat_map(|term| &term.requirements).any(names_nodes);
     let mut terms: Vec<Selector> =
-        terms.into_iter().map(|term| term.without_keys(|key| !inventory.knows_nodes_with_label(key))).collect();
+        terms.into_iter().map(|term| term.without_keys(|key| !inventory.has_node_data_for_label(key))).collect();
     if terms.iter().any(Selector::is_empty) {
         terms.clear();
     }
@@ -101,7 +105,7 @@ fn add_node_selector_key(
             false => "no node pool in the input matches the pods' node selector and tolerations",
         };
         // A drain does not move a DaemonSet's pods, so their placement cannot block it.
-        if app.shape == WorkloadKind::DaemonSet {
+        if app.workload_kind == WorkloadKind::DaemonSet {
             app.table.add_unsupported_field("nodeSelector, affinity, tolerations", problem, spot);
         } else {
             let message = format!("{} is simulated as fitting any node: {problem}", app.object.display_name());
@@ -111,7 +115,7 @@ fn add_node_selector_key(
                 message,
                 "add the Node objects to the input",
             );
-            app.table.gaps.push(gap.with_location(spot));
+            app.table.unsimulated_inputs.push(gap.with_location(spot));
         }
     } else if let Some(key) = unknown {
         app.table.add_assumed(
@@ -135,7 +139,7 @@ fn effective_tolerations(app: &App<'_>, is_pinned: bool) -> Vec<Toleration> {
         Toleration { key: text(at, "key"), value, effect: text(at, "effect") }
     };
     let mut all: Vec<Toleration> =
-        app.pod.items_at("tolerations").filter(|at| !is_temporary(at)).map(toleration).collect();
+        app.pod_spec.items_at("tolerations").filter(|at| !is_temporary(at)).map(toleration).collect();
     all.extend(is_pinned.then(|| Toleration { key: None, value: None, effect: Some("NoSchedule".to_owned()) }));
     all
 }

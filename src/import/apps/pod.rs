@@ -13,7 +13,7 @@ pub(in crate::import) fn add_pod_spec_keys(app: &mut App<'_>, lookup: &ObjectInd
     add_priority_keys(app, lookup);
     let own = || app.containers().filter(|container| !mesh::is_mesh_proxy(container));
     let others = own().count().saturating_sub(1);
-    if let Some(second) = own().nth(1).filter(|_| app.shape != WorkloadKind::DaemonSet) {
+    if let Some(second) = own().nth(1).filter(|_| app.workload_kind != WorkloadKind::DaemonSet) {
         let reason = format!(
             "each pod is simulated as one process; its other containers ({others}) stop with the one that serves"
         );
@@ -22,7 +22,7 @@ pub(in crate::import) fn add_pod_spec_keys(app: &mut App<'_>, lookup: &ObjectInd
 }
 
 fn add_host_network_keys(app: &mut App<'_>) {
-    if let Some(at) = app.pod.get("hostNetwork").filter(|at| at.as_bool() == Some(true)) {
+    if let Some(at) = app.pod_spec.get("hostNetwork").filter(|at| at.as_bool() == Some(true)) {
         app.table.add_from_input("host_network", true, at.location());
         return;
     }
@@ -38,7 +38,7 @@ fn add_host_network_keys(app: &mut App<'_>) {
 /// `pkg/apis/scheduling/types.go`.
 fn add_priority_keys(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
     let classes = || lookup.all_of_kind("PriorityClass").filter(|object| object.kind == Kind::PriorityClass);
-    let value = |class: &Object<'_>| class.at.get("value").and_then(YamlRef::as_int).unwrap_or(0);
+    let value = |class: &Object<'_>| class.yaml.get("value").and_then(YamlRef::as_int).unwrap_or(0);
     let put = |app: &mut App<'_>, value: i64, spot: Location| match u32::try_from(value) {
         Ok(0) => {}
         Ok(value) => app.table.add_from_input("priority", value.min(2_000_001_000), spot),
@@ -48,17 +48,18 @@ fn add_priority_keys(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
             spot,
         ),
     };
-    // Admission copies the class's policy to a pod that sets no preemption policy.
-    let named = app.pod.text_at("priorityClassName").filter(|name| !name.is_empty());
-    let class = classes().find(|class| named.map_or(class.at.is_true_at("globalDefault"), |name| class.name == name));
-    let policy =
-        class.and_then(|it| it.at.field("preemptionPolicy")).filter(|_| app.pod.field("preemptionPolicy").is_none());
+    // Admission copies the PriorityClass's `preemptionPolicy` to a pod that sets none.
+    let named = app.pod_spec.text_at("priorityClassName").filter(|name| !name.is_empty());
+    let class = classes().find(|class| named.map_or(class.yaml.is_true_at("globalDefault"), |name| class.name == name));
+    let policy = class
+        .and_then(|it| it.yaml.field("preemptionPolicy"))
+        .filter(|_| app.pod_spec.field("preemptionPolicy").is_none());
     if let Some(at) = policy.filter(|at| at.text() == Some("Never")) {
         app.table.add_from_input("preempts", false, at.location());
     }
-    let Some(at) = app.pod.get("priorityClassName").filter(|at| at.text() != Some("")) else {
+    let Some(at) = app.pod_spec.get("priorityClassName").filter(|at| at.text() != Some("")) else {
         if let Some(class) = class {
-            put(app, value(&class), class.at.location());
+            put(app, value(&class), class.yaml.location());
         }
         return;
     };

@@ -9,7 +9,7 @@ use crate::import::objects::{Labels, Object, labels_at};
 use crate::import::selector::Selector;
 use crate::import::tables::ScenarioTable;
 
-const MISSING_PODS_FIX: &str = "add the missing manifests or, if the pods get their labels at run time, read the \
+const MISSING_PODS_FIX_HINT: &str = "add the missing manifests or, if the pods get their labels at run time, read the \
                    cluster with --context NAME";
 
 /// Reports each Service whose requests reach no pod, once.
@@ -17,8 +17,8 @@ const MISSING_PODS_FIX: &str = "add the missing manifests or, if the pods get th
 pub(super) struct PodlessServiceReporter<'a> {
     has_live_pods: bool,
     /// The labels of Jobs, CronJobs and static or finished pods, by namespace. These serve no simulated requests.
-    other_pods: BTreeMap<&'a str, Vec<Labels<'a>>>,
-    reported: BTreeSet<(&'a str, &'a str)>,
+    non_serving_pod_labels: BTreeMap<&'a str, Vec<Labels<'a>>>,
+    reported_services: BTreeSet<(&'a str, &'a str)>,
 }
 
 /// A Service that a route refers to, and that selects no pod.
@@ -42,17 +42,17 @@ impl<'a> PodlessServiceReporter<'a> {
         ];
         for object in objects {
             if let Some((_, path)) = paths.iter().find(|(kind, _)| *kind == object.kind) {
-                other_pods.entry(object.namespace).or_default().push(labels_at(object.at, path));
+                other_pods.entry(object.namespace).or_default().push(labels_at(object.yaml, path));
             }
         }
-        let has_live_pods = objects.iter().any(|it| it.kind == Kind::Pod && it.at.get("status.phase").is_some());
-        PodlessServiceReporter { has_live_pods, other_pods, reported: BTreeSet::new() }
+        let has_live_pods = objects.iter().any(|it| it.kind == Kind::Pod && it.yaml.get("status.phase").is_some());
+        PodlessServiceReporter { has_live_pods, non_serving_pod_labels: other_pods, reported_services: BTreeSet::new() }
     }
 
     /// Whether the object comes from a live export with pods. A Service without pods then had no endpoints before the
     /// upgrade either.
     fn is_from_export_with_pods(&self, object: &Object<'_>) -> bool {
-        self.has_live_pods && object.at.get("metadata.uid").is_some()
+        self.has_live_pods && object.yaml.get("metadata.uid").is_some()
     }
 
     /// Reports a backend of an Ingress or route that reaches no pod.
@@ -65,23 +65,27 @@ impl<'a> PodlessServiceReporter<'a> {
         let PodlessBackend { namespace, name, object, is_exposed } = backend;
         let (problem, is_unknown) = match object {
             None => ("is not in the input", !self.is_from_export_with_pods(route)),
-            Some(it) if it.at.text_at("spec.type") == Some("ExternalName") => ("is an ExternalName Service", false),
-            Some(it) if it.at.get("spec.selector").is_none() => ("has no selector", true),
+            Some(it) if it.yaml.text_at("spec.type") == Some("ExternalName") => ("is an ExternalName Service", false),
+            Some(it) if it.yaml.get("spec.selector").is_none() => ("has no selector", true),
             Some(it) => ("selects no pod in the input", !self.is_from_export_with_pods(&it)),
         };
         if !is_unknown || !is_exposed {
             let reason = format!("the backend Service `{name}` {problem}");
-            cluster.add_unsupported_field(&format!("{} {}", route.word, route.name), reason, route.at.location());
-        } else if self.reported.insert((namespace, name)) {
+            cluster.add_unsupported_field(
+                &format!("{} {}", route.kind_name, route.name),
+                reason,
+                route.yaml.location(),
+            );
+        } else if self.reported_services.insert((namespace, name)) {
             let message = format!(
                 "{} reaches no pod through Service {name}, which {problem}; its requests are not simulated",
                 route.display_name()
             );
-            cluster.gaps.push(Gap::for_object(
-                UnsimulatedPart::NoPods { namespace, service: name },
+            cluster.unsimulated_inputs.push(Gap::for_object(
+                UnsimulatedPart::PodlessService { namespace, service: name },
                 route,
                 message,
-                MISSING_PODS_FIX,
+                MISSING_PODS_FIX_HINT,
             ));
         }
     }
@@ -91,22 +95,24 @@ impl<'a> PodlessServiceReporter<'a> {
         for Service { object, .. } in
             services.iter().filter(|it| it.apps.is_empty() && it.purpose == PortPurpose::Clients)
         {
-            let selector = Selector::from_label_map(object.at.get("spec.selector"));
-            let mut others = self.other_pods.get(object.namespace).into_iter().flatten();
-            if self.reported.contains(&(object.namespace, object.name)) || others.any(|labels| selector.fits(labels)) {
+            let selector = Selector::from_label_map(object.yaml.get("spec.selector"));
+            let mut others = self.non_serving_pod_labels.get(object.namespace).into_iter().flatten();
+            if self.reported_services.contains(&(object.namespace, object.name))
+                || others.any(|labels| selector.fits(labels))
+            {
                 continue;
             }
             if self.is_from_export_with_pods(object) {
                 cluster.add_unsupported_field(
                     &object.display_name(),
                     "it selects no pod, so it has no endpoints",
-                    object.at.location(),
+                    object.yaml.location(),
                 );
             } else {
                 let message =
                     format!("{} selects no pod in the input, so its requests are not simulated", object.display_name());
-                let topic = UnsimulatedPart::NoPods { namespace: object.namespace, service: object.name };
-                cluster.gaps.push(Gap::for_object(topic, object, message, MISSING_PODS_FIX));
+                let topic = UnsimulatedPart::PodlessService { namespace: object.namespace, service: object.name };
+                cluster.unsimulated_inputs.push(Gap::for_object(topic, object, message, MISSING_PODS_FIX_HINT));
             }
         }
     }

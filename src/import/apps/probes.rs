@@ -8,18 +8,18 @@ use crate::import::tree::{Location, YamlRef};
 
 /// The longest start-up that is measured, in seconds beyond what the probes allow; an estimate. A pod that became Ready
 /// later is assumed to have recovered from a failure.
-const LONGEST_START_UP: u64 = 600;
+const MAX_START_UP_SAMPLE_SECONDS: u64 = 600;
 /// The default of a scenario's `start_up`; an estimate for a small web server.
-const ASSUMED_START_UP: &str = "{ uniform = [\"500ms\", \"2s\"] }";
+const ASSUMED_START_UP_TIME_TOML: &str = "{ uniform = [\"500ms\", \"2s\"] }";
 
 /// The timing of a probe, in seconds and counts.
 #[derive(Clone, Copy, Debug)]
 struct Probe<'a> {
-    at: YamlRef<'a>,
-    initial_delay: u64,
-    period: u64,
-    successes: u64,
-    failures: u64,
+    yaml: YamlRef<'a>,
+    initial_delay_seconds: u64,
+    period_seconds: u64,
+    success_threshold: u64,
+    failure_threshold: u64,
 }
 
 impl<'a> Probe<'a> {
@@ -27,32 +27,32 @@ impl<'a> Probe<'a> {
     /// are.
     fn slowest_among_containers(app: &App<'a>, probe_field: &str) -> Option<Probe<'a>> {
         let probes = app.containers().filter_map(|container| container.field(probe_field)).map(Probe::new);
-        probes.max_by_key(|probe| probe.initial_delay + probe.period * probe.successes)
+        probes.max_by_key(|probe| probe.initial_delay_seconds + probe.period_seconds * probe.success_threshold)
     }
 
     /// Reads a probe. Source of the defaults: kubernetes `pkg/apis/core/v1/defaults.go`, `SetDefaults_Probe`.
     fn new(yaml: YamlRef<'a>) -> Probe<'a> {
         let number = |field, default| nonzero_probe_field(yaml, field).unwrap_or(default).min(i32::MAX as u64);
         Probe {
-            at: yaml,
-            initial_delay: number("initialDelaySeconds", 0),
-            period: number("periodSeconds", 10),
-            successes: number("successThreshold", 1),
-            failures: number("failureThreshold", 3),
+            yaml,
+            initial_delay_seconds: number("initialDelaySeconds", 0),
+            period_seconds: number("periodSeconds", 10),
+            success_threshold: number("successThreshold", 1),
+            failure_threshold: number("failureThreshold", 3),
         }
     }
 
     /// The earliest time after the container's start at which the probe can reach its failure threshold.
     const fn seconds_until_failure(self) -> u64 {
-        self.initial_delay + self.period * (self.failures - 1)
+        self.initial_delay_seconds + self.period_seconds * (self.failure_threshold - 1)
     }
 
     /// The probe as an inline table with the keys that differ from the defaults.
     fn to_toml(self) -> String {
-        let time = |field| nonzero_probe_field(self.at, field).map(toml_seconds);
-        let count = |field| nonzero_probe_field(self.at, field).map(|count| count.min(1000).to_string());
+        let time = |field| nonzero_probe_field(self.yaml, field).map(toml_seconds);
+        let count = |field| nonzero_probe_field(self.yaml, field).map(|count| count.min(1000).to_string());
         let keys = [
-            ("initial_delay", (self.initial_delay > 0).then(|| toml_seconds(self.initial_delay))),
+            ("initial_delay", (self.initial_delay_seconds > 0).then(|| toml_seconds(self.initial_delay_seconds))),
             ("period", time("periodSeconds")),
             ("timeout", time("timeoutSeconds")),
             ("success_threshold", count("successThreshold")),
@@ -71,10 +71,10 @@ fn nonzero_probe_field(probe: YamlRef<'_>, field: &str) -> Option<u64> {
 /// Bounds on the time from a container's start until it serves, in seconds.
 #[derive(Clone, Copy, Debug)]
 struct StartUpTimeBounds {
-    least: u64,
-    most: u64,
+    min_seconds: u64,
+    max_seconds: u64,
     /// The pod condition that the start-up time bounds come from.
-    spot: Location,
+    location: Location,
 }
 
 /// Sets the workload's `readiness`, `liveness`, `startup` and `start_up` keys. Call this after its simulated clients
@@ -82,7 +82,7 @@ struct StartUpTimeBounds {
 pub(in crate::import) fn add_probe_keys(app: &mut App<'_>) {
     let [readiness, liveness, startup] =
         ["readinessProbe", "livenessProbe", "startupProbe"].map(|field| Probe::slowest_among_containers(app, field));
-    app.table.gaps.extend(undefined_probe_port_gap(app));
+    app.table.unsimulated_inputs.extend(undefined_probe_port_gap(app));
     let measured = estimate_start_up_from_pods(&app.pods, readiness, startup);
     // A startup probe suspends the liveness probe until the container has started.
     let restarts = if startup.is_some() { "startup" } else { "liveness" };
@@ -90,17 +90,17 @@ pub(in crate::import) fn add_probe_keys(app: &mut App<'_>) {
         let Some(probe) = probe else { continue };
         // A simulated container fails every probe until it serves, but the real one survived its slow start. Delay the
         // probe so that it does not kill the container.
-        match measured.filter(|start_up| key == restarts && start_up.most > probe.seconds_until_failure()) {
+        match measured.filter(|start_up| key == restarts && start_up.max_seconds > probe.seconds_until_failure()) {
             Some(start_up) => app.table.add_assumed(
                 key,
-                Probe { initial_delay: start_up.most, ..probe }.to_toml(),
+                Probe { initial_delay_seconds: start_up.max_seconds, ..probe }.to_toml(),
                 "initial delay raised to `start_up`, because the live pods pass this probe before they are Ready",
             ),
-            None => app.table.add_from_input(key, probe.to_toml(), probe.at.location()),
+            None => app.table.add_from_input(key, probe.to_toml(), probe.yaml.location()),
         }
     }
     match measured {
-        Some(StartUpTimeBounds { least, most, spot }) => {
+        Some(StartUpTimeBounds { min_seconds: least, max_seconds: most, location: spot }) => {
             app.table.add_from_input(
                 "start_up",
                 format!("{{ uniform = [{}, {}] }}", toml_seconds(least), toml_seconds(most)),
@@ -109,7 +109,7 @@ pub(in crate::import) fn add_probe_keys(app: &mut App<'_>) {
         }
         None if app.has_clients() => {
             let reason = "manifests do not specify start-up times; live pods with a readiness probe show them";
-            app.table.add_assumed("start_up", ASSUMED_START_UP, reason);
+            app.table.add_assumed("start_up", ASSUMED_START_UP_TIME_TOML, reason);
         }
         None => {}
     }
@@ -126,7 +126,8 @@ fn undefined_probe_port_gap(app: &App<'_>) -> Option<Gap> {
         "startupProbe.httpGet.port",
         "startupProbe.tcpSocket.port",
     ];
-    if !app.pods.is_empty() && app.pods.iter().all(|pod| pod.at.field("status").is_some()) || app.replicas.value == 0 {
+    if !app.pods.is_empty() && app.pods.iter().all(|pod| pod.yaml.field("status").is_some()) || app.replicas.value == 0
+    {
         return None;
     }
     let port = app.containers().find_map(|container| {
@@ -153,34 +154,38 @@ fn estimate_start_up_from_pods(
     startup: Option<Probe<'_>>,
 ) -> Option<StartUpTimeBounds> {
     let last = readiness.or(startup)?;
-    let allowed = last.initial_delay + startup.map_or(0, Probe::seconds_until_failure);
+    let allowed = last.initial_delay_seconds + startup.map_or(0, Probe::seconds_until_failure);
     let mut samples: Vec<(u64, Location)> =
-        pods.iter().filter(|pod| !pod_predates_probes(pod)).filter_map(seconds_to_ready).collect();
-    samples.retain(|(time, _)| *time <= LONGEST_START_UP + allowed);
+        pods.iter().filter(|pod| !pod_lacks_readiness_and_startup_probes(pod)).filter_map(seconds_to_ready).collect();
+    samples.retain(|(time, _)| *time <= MAX_START_UP_SAMPLE_SECONDS + allowed);
     samples.sort();
     let (time, spot) = *samples.get(samples.len() / 2)?;
     // The container began to serve within one period before the first of the successes that made it Ready.
     // Timestamps have whole seconds, so a time of 0 means less than 1 s.
-    let most = time.saturating_sub(last.period * (last.successes - 1)).max(1);
-    let least = most.saturating_sub(last.period);
+    let most = time.saturating_sub(last.period_seconds * (last.success_threshold - 1)).max(1);
+    let least = most.saturating_sub(last.period_seconds);
     // If the very first probe passed, the container may have served at any time before that probe.
-    Some(StartUpTimeBounds { least: if least < last.initial_delay { 0 } else { least }, most, spot })
+    Some(StartUpTimeBounds {
+        min_seconds: if least < last.initial_delay_seconds { 0 } else { least },
+        max_seconds: most,
+        location: spot,
+    })
 }
 
 /// Whether the pod comes from an earlier template that had no readiness or startup probe.
-fn pod_predates_probes(pod: &Object<'_>) -> bool {
-    let mut containers = pod.at.items_at("spec.containers").chain(pod.at.items_at("spec.initContainers"));
-    pod.at.get("metadata.uid").is_some()
+fn pod_lacks_readiness_and_startup_probes(pod: &Object<'_>) -> bool {
+    let mut containers = pod.yaml.items_at("spec.containers").chain(pod.yaml.items_at("spec.initContainers"));
+    pod.yaml.get("metadata.uid").is_some()
         && containers.all(|it| it.field("readinessProbe").or(it.field("startupProbe")).is_none())
 }
 
 /// Seconds from the start of a pod's containers until all containers were ready, and the location of that condition.
 fn seconds_to_ready(pod: &Object<'_>) -> Option<(u64, Location)> {
     // Unlike `Ready`, `ContainersReady` does not wait for readiness gates.
-    let condition = |kind| pod.at.items_at("status.conditions").find(|it| it.text_at("type") == Some(kind));
+    let condition = |kind| pod.yaml.items_at("status.conditions").find(|it| it.text_at("type") == Some(kind));
     let ready = condition("ContainersReady").or_else(|| condition("Ready"));
     let ready = ready.filter(|it| it.text_at("status") == Some("True"))?.field("lastTransitionTime")?;
-    let containers = pod.at.items_at("status.containerStatuses");
+    let containers = pod.yaml.items_at("status.containerStatuses");
     let starts =
         containers.clone().filter_map(|it| parse_timestamp_to_unix_seconds(it.get("state.running.startedAt")?));
     let has_restarted = containers.filter_map(|it| it.u64_at("restartCount")).any(|count| count > 0);

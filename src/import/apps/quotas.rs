@@ -57,14 +57,14 @@ impl QuotaResource {
         match self {
             QuotaResource::Pods => Some(1),
             QuotaResource::Requests(resource) => {
-                let row = app.table.rows.iter().find(|row| row.key == resource);
+                let row = app.table.lines.iter().find(|row| row.key == resource);
                 let is_declared =
-                    app.pod.field("resources").is_some() || containers(resource).all(|it| it.request.is_some());
+                    app.pod_spec.field("resources").is_some() || containers(resource).all(|it| it.request.is_some());
                 is_declared.then(|| row.and_then(|row| row.value.parse().ok()).unwrap_or(0))
             }
             QuotaResource::Limits(resource) => {
                 let of_pod =
-                    app.pod.get("resources.limits").and_then(|limits| self.parse_amount(limits.field(resource)?));
+                    app.pod_spec.get("resources.limits").and_then(|limits| self.parse_amount(limits.field(resource)?));
                 of_pod.or_else(|| containers(resource).map(|it| it.limit.map(u64::from)).sum())
             }
         }
@@ -84,9 +84,9 @@ pub(in crate::import) fn quota_tables_by_namespace<'a>(
         let Some(first) = of_kind(Kind::Quota).chain(of_kind(Kind::LimitRange)).next() else { continue };
         let apps: Vec<&App<'_>> =
             labels.workload_indices_in_namespace(first.namespace).iter().map(|index| &apps[*index]).collect();
-        let namespace = NamespaceContents { apps, ranges: of_kind(Kind::LimitRange).collect() };
+        let namespace = NamespaceWorkloadsAndLimits { apps, limit_ranges: of_kind(Kind::LimitRange).collect() };
         let mut own: Vec<ScenarioTable> =
-            namespace.ranges.iter().filter_map(|range| namespace.limit_range_as_quota_table(range)).collect();
+            namespace.limit_ranges.iter().filter_map(|range| namespace.limit_range_as_quota_table(range)).collect();
         of_kind(Kind::Quota).for_each(|quota| own.extend(namespace.resource_quota_tables(quota, gaps)));
         tables.extend(own.into_iter().map(|table| (first.namespace, table)));
     }
@@ -94,36 +94,40 @@ pub(in crate::import) fn quota_tables_by_namespace<'a>(
 }
 
 /// The workloads and LimitRanges of one namespace.
-struct NamespaceContents<'n, 'a> {
+struct NamespaceWorkloadsAndLimits<'n, 'a> {
     apps: Vec<&'n App<'a>>,
-    ranges: Vec<&'n Object<'a>>,
+    limit_ranges: Vec<&'n Object<'a>>,
 }
 
-impl NamespaceContents<'_, '_> {
+impl NamespaceWorkloadsAndLimits<'_, '_> {
     /// Models a LimitRange as a quota of zero for the workloads whose new pods it rejects.
     fn limit_range_as_quota_table(&self, limit_range: &Object<'_>) -> Option<ScenarioTable> {
-        let rejected =
-            self.apps.iter().filter(|app| limit_ranges::limit_range_rejects_pod(limit_range, &self.ranges, app.pod));
+        let rejected = self
+            .apps
+            .iter()
+            .filter(|app| limit_ranges::limit_range_rejects_pod(limit_range, &self.limit_ranges, app.pod_spec));
         let name = format!("{}/{}", limit_range.namespace, limit_range.name);
         let mut table = build_quota_table(limit_range, &name, 0, rejected.map(|app| (*app, 1)))?;
-        table.add_from_input("kind", "\"LimitRange\"", limit_range.at.location());
+        table.add_from_input("kind", "\"LimitRange\"", limit_range.yaml.location());
         Some(table)
     }
 
     fn resource_quota_tables(&self, quota: &Object<'_>, gaps: &mut Vec<Gap>) -> Vec<ScenarioTable> {
         let mut tables = Vec::new();
         let is_scoped =
-            quota.at.items_at("spec.scopes").next().is_some() || quota.at.get("spec.scopeSelector").is_some();
-        for (key, at) in quota.at.get("spec.hard").into_iter().flat_map(YamlRef::map_entries) {
+            quota.yaml.items_at("spec.scopes").next().is_some() || quota.yaml.get("spec.scopeSelector").is_some();
+        for (key, at) in quota.yaml.get("spec.hard").into_iter().flat_map(YamlRef::map_entries) {
             let Some((counted, hard)) = QuotaResource::from_key(key).and_then(|it| Some((it, it.parse_amount(at)?)))
             else {
                 continue;
             };
-            let used = quota.at.get("status.used").and_then(|used| counted.parse_amount(used.field(key)?));
+            let used = quota.yaml.get("status.used").and_then(|used| counted.parse_amount(used.field(key)?));
             if !is_scoped {
                 // A pod that does not declare the resource is rejected, so model it as exceeding the quota by itself.
-                let per_pod =
-                    self.apps.iter().map(|app| (*app, counted.usage_per_pod(app, &self.ranges).unwrap_or(hard + 1)));
+                let per_pod = self
+                    .apps
+                    .iter()
+                    .map(|app| (*app, counted.usage_per_pod(app, &self.limit_ranges).unwrap_or(hard + 1)));
                 tables.extend(build_quota_table(
                     quota,
                     &format!("{}/{} ({key})", quota.namespace, quota.name),
@@ -150,7 +154,7 @@ fn build_quota_table<'n>(
     usage_per_pod: impl Iterator<Item = (&'n App<'n>, u64)>,
 ) -> Option<ScenarioTable> {
     let usage_per_pod: Vec<String> = usage_per_pod.map(|(app, amount)| format!("{} = {amount}", app.name)).collect();
-    let (mut table, spot) = (ScenarioTable::new("[[resource_quota]]"), object.at.location());
+    let (mut table, spot) = (ScenarioTable::new("[[resource_quota]]"), object.yaml.location());
     table.add_from_input("name", toml_string(name), spot);
     table.add_from_input("hard", hard_limit, spot);
     table.add_from_input("per_pod", format!("{{ {} }}", usage_per_pod.join(", ")), spot);

@@ -42,19 +42,21 @@ pub(super) fn add_resource_request_keys(app: &mut App<'_>, lookup: &ObjectIndex<
     for resource in [Resource::Cpu, Resource::Memory] {
         if app.containers().next().is_none() {
             // A custom resource has no containers; operators read its top-level `resources`.
-            if let Some((amount, at)) = resource.request_or_limit_of(app.pod).zip(app.pod.field("resources")) {
+            if let Some((amount, at)) = resource.request_or_limit_of(app.pod_spec).zip(app.pod_spec.field("resources"))
+            {
                 app.table.add_from_input(resource.resource_name(), amount, at.location());
             }
             continue;
         }
         let default = limit_range_default_request(resource, app.object.namespace, lookup);
         // Admission can add containers or raise requests, and will do the same to a replacement pod.
-        let live = app.pods.iter().filter_map(|pod| pod.at.field("spec"));
-        let (amount, pod) = live.fold((effective_pod_request(resource, app.pod, default), app.pod), |largest, pod| {
-            Some((effective_pod_request(resource, pod, default), pod))
-                .filter(|own| own.0 > largest.0)
-                .unwrap_or(largest)
-        });
+        let live = app.pods.iter().filter_map(|pod| pod.yaml.field("spec"));
+        let (amount, pod) =
+            live.fold((effective_pod_request(resource, app.pod_spec, default), app.pod_spec), |largest, pod| {
+                Some((effective_pod_request(resource, pod, default), pod))
+                    .filter(|own| own.0 > largest.0)
+                    .unwrap_or(largest)
+            });
         let declared =
             pod.field("resources").or_else(|| pod.items_at("containers").find_map(|it| it.field("resources")));
         app.table.add_from_input(resource.resource_name(), amount, declared.unwrap_or(pod).location());
@@ -93,7 +95,7 @@ fn effective_pod_request(resource: Resource, pod: YamlRef<'_>, container_default
 fn limit_range_default_request(resource: Resource, namespace: &str, lookup: &ObjectIndex<'_>) -> Option<u32> {
     let ranges = lookup.all_of_kind("LimitRange").filter(|range| range.namespace == namespace);
     ranges
-        .flat_map(|range| range.at.items_at("spec.limits"))
+        .flat_map(|range| range.yaml.items_at("spec.limits"))
         .filter(|item| item.text_at("type") == Some("Container"))
         .filter_map(|item| {
             ["defaultRequest", "default", "max", "min"].iter().find_map(|it| resource.millicores_or_mib_at(item, it))

@@ -15,50 +15,51 @@ use crate::world::spec::WorkloadRole;
 struct StatefulProductMarkers {
     role: WorkloadRole,
     /// A description such as "a data store", for the comment in the scenario.
-    noun: &'static str,
+    description: &'static str,
     /// Words in the names of the products' images, programs and workloads, separated by spaces.
-    names: &'static str,
+    name_keywords: &'static str,
     /// The products' default ports that other servers rarely use. Source: each product's default configuration.
     ports: &'static [u64],
     /// Environment variables that only the products' servers need, not their clients.
-    variables: &'static [&'static str],
+    env_vars: &'static [&'static str],
 }
 
 const STATEFUL_PRODUCTS: [StatefulProductMarkers; 2] = [
     StatefulProductMarkers {
         role: WorkloadRole::QuorumMember,
-        noun: "a quorum system",
-        names: "etcd zookeeper vault openbao consul kafka redpanda nats cockroach cockroachdb galera sentinel keeper \
+        description: "a quorum system",
+        name_keywords: "etcd zookeeper vault openbao consul kafka redpanda nats cockroach cockroachdb galera sentinel keeper \
                 tikv rqlite",
         ports: &[2181, 2379, 2380, 2888, 4222, 8201, 8300, 9092, 26257, 26379],
-        variables: &["ZOO_MY_ID", "KAFKA_BROKER_ID", "KAFKA_NODE_ID"],
+        env_vars: &["ZOO_MY_ID", "KAFKA_BROKER_ID", "KAFKA_NODE_ID"],
     },
     StatefulProductMarkers {
         role: WorkloadRole::DataStore,
-        noun: "a data store",
-        names: "postgres postgresql postgis pgvector timescaledb spilo mysql mysqld mariadb percona mssql sqlserver \
+        description: "a data store",
+        name_keywords: "postgres postgresql postgis pgvector timescaledb spilo mysql mysqld mariadb percona mssql sqlserver \
                 redis redisslave valkey keydb dragonfly memcached hazelcast mongo mongod mongodb cassandra scylla \
                 couchbase elasticsearch opensearch solr meilisearch typesense clickhouse neo4j qdrant weaviate milvus \
                 rabbitmq activemq artemis pulsar mosquitto emqx minio seaweedfs ceph nfs openldap prometheus loki \
                 tempo ingester",
         ports: &[1433, 1521, 1883, 3306, 5432, 5672, 5984, 6379, 7687, 8983, 9042, 9300, 11211, 27017, 61616],
-        variables: &["PGDATA", "POSTGRES_INITDB_ARGS", "MYSQL_ROOT_PASSWORD", "MARIADB_ROOT_PASSWORD"],
+        env_vars: &["PGDATA", "POSTGRES_INITDB_ARGS", "MYSQL_ROOT_PASSWORD", "MARIADB_ROOT_PASSWORD"],
     },
 ];
 /// Words in the names of programs that accompany a stateful product and keep none of its data.
-const STATELESS_HELPER_WORDS: &str = "exporter proxy sqlproxy cloudsql pgbouncer pgpool pgcat proxysql haproxy \
+const STATELESS_HELPER_NAME_KEYWORDS: &str = "exporter proxy sqlproxy cloudsql pgbouncer pgpool pgcat proxysql haproxy \
     twemproxy mcrouter envoy router mongos gateway operator controller adapter admin ui console dashboard dashboards \
     express commander insight client cli agent injector webhook csi k8s template dataplane reloader connect connector \
     consumer producer bridge registry rest api backup";
 /// Applications that keep their state in the process or in an embedded database unless they are set up for clustering.
-const SINGLE_INSTANCE_APPS: &str = "jenkins grafana gitea forgejo vaultwarden nexus sonarqube n8n jupyterhub \
+const SINGLE_INSTANCE_APP_NAMES: &str = "jenkins grafana gitea forgejo vaultwarden nexus sonarqube n8n jupyterhub \
     alertmanager pushgateway zipkin jaeger mailhog";
 /// Words in the names of programs that act on their own, so that a second replica would repeat each action.
-const CONTROLLER_WORDS: &str = "controller operator scheduler autoscaler cron beat celerybeat singleton";
+const CONTROLLER_NAME_KEYWORDS: &str = "controller operator scheduler autoscaler cron beat celerybeat singleton";
 /// Words in the names of controllers whose replicas serve requests independently.
-const SERVING_CONTROLLER_WORDS: &str = "ingress gateway admission webhook";
+const REQUEST_SERVING_CONTROLLER_KEYWORDS: &str = "ingress gateway admission webhook";
 /// Volume sources that only one node can mount for writing.
-const BLOCK_DEVICES: [&str; 6] = ["awsElasticBlockStore", "gcePersistentDisk", "azureDisk", "iscsi", "rbd", "fc"];
+const BLOCK_DEVICE_VOLUME_SOURCES: [&str; 6] =
+    ["awsElasticBlockStore", "gcePersistentDisk", "azureDisk", "iscsi", "rbd", "fc"];
 
 /// A workload's inferred role and the evidence for that role.
 struct InferredRole {
@@ -74,7 +75,11 @@ impl InferredRole {
 
 /// Sets the `role` key of each workload that may not be stateless. Call this after autoscalers and simulated clients
 /// have been added.
-pub(in crate::import) fn add_role_keys(apps: &mut [App<'_>], services: &[Service<'_>], lookup: &ObjectIndex<'_>) {
+pub(in crate::import) fn add_inferred_workload_roles(
+    apps: &mut [App<'_>],
+    services: &[Service<'_>],
+    lookup: &ObjectIndex<'_>,
+) {
     let mut purposes: Vec<Vec<PortPurpose>> = vec![Vec::new(); apps.len()];
     for service in services {
         service.apps.iter().for_each(|index| purposes[*index].push(service.purpose));
@@ -89,7 +94,7 @@ pub(in crate::import) fn add_role_keys(apps: &mut [App<'_>], services: &[Service
 /// Returns the workload's role, or `None` if it appears stateless. `purposes` are the kinds of client of the Services
 /// that select the workload.
 fn infer_role(app: &App<'_>, purposes: &[PortPurpose], lookup: &ObjectIndex<'_>) -> Option<InferredRole> {
-    if app.shape == WorkloadKind::DaemonSet {
+    if app.workload_kind == WorkloadKind::DaemonSet {
         return Some(InferredRole::new(WorkloadRole::AddOn, "a DaemonSet runs one pod on each node"));
     }
     let is_served = purposes.iter().any(|purpose| *purpose != PortPurpose::Monitoring);
@@ -106,7 +111,8 @@ fn infer_role(app: &App<'_>, purposes: &[PortPurpose], lookup: &ObjectIndex<'_>)
     role_from_stateful_product(app)
         .or_else(|| role_from_storage(app, lookup))
         .or_else(|| {
-            single_replica_only_reason(app, is_served).map(|reason| InferredRole::new(WorkloadRole::Singleton, reason))
+            reason_cannot_run_two_replicas(app, is_served)
+                .map(|reason| InferredRole::new(WorkloadRole::Singleton, reason))
         })
         .or_else(infrastructure)
 }
@@ -114,8 +120,8 @@ fn infer_role(app: &App<'_>, purposes: &[PortPurpose], lookup: &ObjectIndex<'_>)
 /// Finds a stateful product in any container, or else in the workload's name. Images are the strongest evidence.
 fn role_from_stateful_product(app: &App<'_>) -> Option<InferredRole> {
     let is_own = |container: &YamlRef<'_>| {
-        !name_contains_listed_word(image_name(*container), STATELESS_HELPER_WORDS)
-            && !name_contains_listed_word(container.text_at("name").unwrap_or_default(), STATELESS_HELPER_WORDS)
+        !name_contains_listed_word(image_name(*container), STATELESS_HELPER_NAME_KEYWORDS)
+            && !name_contains_listed_word(container.text_at("name").unwrap_or_default(), STATELESS_HELPER_NAME_KEYWORDS)
     };
     let containers = app.containers().filter(is_own);
     let by_image = |container: YamlRef<'_>| role_from_product_name(product_name_from_image(container), "the image");
@@ -128,7 +134,7 @@ fn role_from_stateful_product(app: &App<'_>) -> Option<InferredRole> {
     let by_kind = || {
         let is_custom = app.object.kind == Kind::Other;
         is_custom.then(|| {
-            role_from_product_name(app.object.word, "the kind")
+            role_from_product_name(app.object.kind_name, "the kind")
                 .or_else(|| role_from_product_name(app.object.api_group(), "the API group"))
         })?
     };
@@ -151,16 +157,16 @@ fn product_name_from_image(container: YamlRef<'_>) -> &str {
 /// Infers a workload's role if `name` is that of a stateful product, such as a database. `name_source` says where the
 /// name was found, such as "the image".
 fn role_from_product_name(name: &str, name_source: &str) -> Option<InferredRole> {
-    if name_contains_listed_word(name, STATELESS_HELPER_WORDS) {
+    if name_contains_listed_word(name, STATELESS_HELPER_NAME_KEYWORDS) {
         return None;
     }
     let is_database =
         || lowercase_words_of_name(name).last().is_some_and(|word| word.ends_with("db") || word == "database");
-    let known = STATEFUL_PRODUCTS.iter().find(|products| name_contains_listed_word(name, products.names));
+    let known = STATEFUL_PRODUCTS.iter().find(|products| name_contains_listed_word(name, products.name_keywords));
     let products = known.or_else(|| {
         STATEFUL_PRODUCTS.iter().find(|products| products.role == WorkloadRole::DataStore && is_database())
     })?;
-    Some(InferredRole::new(products.role, format!("{name_source} `{name}` indicates {}", products.noun)))
+    Some(InferredRole::new(products.role, format!("{name_source} `{name}` indicates {}", products.description)))
 }
 
 /// Infers a workload's role if the container has a port or an environment variable typical of one of the stateful
@@ -170,15 +176,15 @@ fn role_from_port_or_env(container: YamlRef<'_>, products: &StatefulProductMarke
     let ports = container.items_at("ports").filter(|port| !is_metrics(port));
     let port = ports.filter_map(|port| port.u64_at("containerPort")).find(|port| products.ports.contains(port));
     let mut variables = container.items_at("env").filter_map(|variable| variable.text_at("name"));
-    let variable = variables.find(|name| products.variables.contains(name)).map(|name| format!("the variable {name}"));
+    let variable = variables.find(|name| products.env_vars.contains(name)).map(|name| format!("the variable {name}"));
     let found = port.map(|port| format!("port {port}")).or(variable)?;
-    Some(InferredRole::new(products.role, format!("{found} indicates {}", products.noun)))
+    Some(InferredRole::new(products.role, format!("{found} indicates {}", products.description)))
 }
 
 /// Infers a workload's role if it is a StatefulSet or mounts a volume that only one node can write to.
 fn role_from_storage(app: &App<'_>, lookup: &ObjectIndex<'_>) -> Option<InferredRole> {
-    if app.shape == WorkloadKind::StatefulSet {
-        let reason = match app.object.at.items_at("spec.volumeClaimTemplates").next() {
+    if app.workload_kind == WorkloadKind::StatefulSet {
+        let reason = match app.object.yaml.items_at("spec.volumeClaimTemplates").next() {
             Some(_) => "each pod has its own PersistentVolumeClaim",
             None => "its pods have stable identities, so they may not be interchangeable",
         };
@@ -187,11 +193,11 @@ fn role_from_storage(app: &App<'_>, lookup: &ObjectIndex<'_>) -> Option<Inferred
     let is_exclusive = |name: &str| {
         let is_shared = |mode: YamlRef<'_>| matches!(mode.text(), Some("ReadWriteMany" | "ReadOnlyMany"));
         let claim = lookup.get("PersistentVolumeClaim", app.object.namespace, name);
-        claim.is_none_or(|claim| !claim.at.items_at("spec.accessModes").any(is_shared))
+        claim.is_none_or(|claim| !claim.yaml.items_at("spec.accessModes").any(is_shared))
     };
-    let has_disk = app.pod.items_at("volumes").any(|volume| {
+    let has_disk = app.pod_spec.items_at("volumes").any(|volume| {
         volume.text_at("persistentVolumeClaim.claimName").is_some_and(is_exclusive)
-            || BLOCK_DEVICES.iter().any(|source| volume.field(source).is_some())
+            || BLOCK_DEVICE_VOLUME_SOURCES.iter().any(|source| volume.field(source).is_some())
     });
     let role = if app.replicas.value > 1 { WorkloadRole::DataStore } else { WorkloadRole::Singleton };
     has_disk.then(|| InferredRole::new(role, "it mounts a ReadWriteOnce volume"))
@@ -199,18 +205,18 @@ fn role_from_storage(app: &App<'_>, lookup: &ObjectIndex<'_>) -> Option<Inferred
 
 /// Explains why a workload with one replica may be unable to run two replicas. `is_behind_service` is true if a Service
 /// sends it requests.
-fn single_replica_only_reason(app: &App<'_>, is_behind_service: bool) -> Option<String> {
+fn reason_cannot_run_two_replicas(app: &App<'_>, is_behind_service: bool) -> Option<String> {
     if app.replicas.value > 1 || app.table.has_key("hpa") {
         return None;
     }
-    let strategy = |path| app.object.at.get("spec.strategy").and_then(|strategy| strategy.text_at(path));
+    let strategy = |path| app.object.yaml.get("spec.strategy").and_then(|strategy| strategy.text_at(path));
     let names = || app.containers().map(image_name).chain([app.object.name]);
-    let is_controller = names().any(|name| name_contains_listed_word(name, CONTROLLER_WORDS))
-        && !names().any(|name| name_contains_listed_word(name, SERVING_CONTROLLER_WORDS))
+    let is_controller = names().any(|name| name_contains_listed_word(name, CONTROLLER_NAME_KEYWORDS))
+        && !names().any(|name| name_contains_listed_word(name, REQUEST_SERVING_CONTROLLER_KEYWORDS))
         && !app.table.has_key("router");
     let single_instance = names().find(|name| {
-        name_contains_listed_word(name, SINGLE_INSTANCE_APPS)
-            && !name_contains_listed_word(name, STATELESS_HELPER_WORDS)
+        name_contains_listed_word(name, SINGLE_INSTANCE_APP_NAMES)
+            && !name_contains_listed_word(name, STATELESS_HELPER_NAME_KEYWORDS)
     });
     let election = leader_election_enabled(app);
     let reason = if strategy("type") == Some("Recreate") {
@@ -239,7 +245,7 @@ fn writes_host_path(app: &App<'_>) -> bool {
         let mut own = mounts.clone().filter(|mount| mount.text_at("name") == volume.text_at("name")).peekable();
         own.peek().is_some() && own.all(|mount| mount.is_true_at("readOnly"))
     };
-    app.pod.items_at("volumes").any(|volume| volume.field("hostPath").is_some() && !is_read_only(&volume))
+    app.pod_spec.items_at("volumes").any(|volume| volume.field("hostPath").is_some() && !is_read_only(&volume))
 }
 
 /// Whether the flags and variables turn leader election on or off. `None` if they do not mention it.
@@ -266,7 +272,6 @@ fn args_and_env<'a>(app: &App<'a>) -> impl Iterator<Item = String> + use<'a> {
     })
 }
 
-/// The lower-case words of a name.
 fn lowercase_words_of_name(name: &str) -> impl Iterator<Item = String> {
     name.split(|c: char| !c.is_ascii_alphanumeric()).map(str::to_ascii_lowercase)
 }

@@ -6,7 +6,7 @@ use crate::import::tables::toml_seconds;
 use crate::import::tree::{Location, YamlRef};
 
 pub(in crate::import) fn add_rollout_keys(app: &mut App<'_>) {
-    let spec = app.object.at.field("spec");
+    let spec = app.object.yaml.field("spec");
     let at = |path: &str| spec.and_then(|spec| spec.get(path));
     let mut parts: Vec<(String, Location)> = Vec::new();
     let mut add = |key: &str, value: Option<String>, at: Option<YamlRef<'_>>| {
@@ -21,7 +21,7 @@ pub(in crate::import) fn add_rollout_keys(app: &mut App<'_>) {
     let word = |at: Option<YamlRef<'_>>, known: &[&str]| {
         at.and_then(YamlRef::text).filter(|text| known.contains(text)).map(|text| format!("\"{text}\""))
     };
-    match app.shape {
+    match app.workload_kind {
         WorkloadKind::Deployment => {
             let (kind, surge) = (at("strategy.type"), at("strategy.rollingUpdate.maxSurge"));
             let unavailable = at("strategy.rollingUpdate.maxUnavailable");
@@ -53,8 +53,8 @@ pub(in crate::import) fn add_rollout_keys(app: &mut App<'_>) {
         let all: Vec<&str> = parts.iter().map(|(part, _)| part.as_str()).collect();
         app.table.add_from_input("rollout", format!("{{ {} }}", all.join(", ")), *spot);
     }
-    if let Some(parallel) =
-        at("podManagementPolicy").filter(|at| at.text() == Some("Parallel") && app.shape == WorkloadKind::StatefulSet)
+    if let Some(parallel) = at("podManagementPolicy")
+        .filter(|at| at.text() == Some("Parallel") && app.workload_kind == WorkloadKind::StatefulSet)
     {
         app.table.add_from_input("pod_management", "\"Parallel\"", parallel.location());
     }

@@ -12,37 +12,39 @@ use crate::import::tree::YamlRef;
 #[derive(Debug)]
 struct KnownProxyProduct {
     /// Parts of the workload's name or of its main container's image.
-    names: &'static [&'static str],
+    name_keywords: &'static [&'static str],
     /// The word that identifies the product in an ingress class, gateway class or controller name.
-    class: &'static str,
+    class_keyword: &'static str,
     /// The name of the built-in ingress controller preset (scenario key `router`) that is closest to this product.
     preset: &'static str,
 }
 
-const ISTIO: KnownProxyProduct =
-    KnownProxyProduct { names: &["istio-ingress", "istio/proxyv2"], class: "istio", preset: "envoy" };
-const ENVOY: KnownProxyProduct = KnownProxyProduct { names: &["envoy"], class: "envoy", preset: "envoy" };
+const ISTIO_PROXY_PRODUCT: KnownProxyProduct =
+    KnownProxyProduct { name_keywords: &["istio-ingress", "istio/proxyv2"], class_keyword: "istio", preset: "envoy" };
+const ENVOY_PROXY_PRODUCT: KnownProxyProduct =
+    KnownProxyProduct { name_keywords: &["envoy"], class_keyword: "envoy", preset: "envoy" };
 static PROXY_PRODUCTS: [KnownProxyProduct; 7] = [
-    KnownProxyProduct { names: &["ingress-nginx", "nginx-ingress"], class: "nginx", preset: "nginx" },
-    KnownProxyProduct { names: &["traefik"], class: "traefik", preset: "nginx" },
+    KnownProxyProduct { name_keywords: &["ingress-nginx", "nginx-ingress"], class_keyword: "nginx", preset: "nginx" },
+    KnownProxyProduct { name_keywords: &["traefik"], class_keyword: "traefik", preset: "nginx" },
     KnownProxyProduct {
-        names: &["haproxy-ingress", "haproxytech/kubernetes-ingress"],
-        class: "haproxy",
+        name_keywords: &["haproxy-ingress", "haproxytech/kubernetes-ingress"],
+        class_keyword: "haproxy",
         preset: "nginx",
     },
-    KnownProxyProduct { names: &["kong"], class: "kong", preset: "nginx" },
-    KnownProxyProduct { names: &["contour"], class: "contour", preset: "envoy" },
-    ISTIO,
-    ENVOY,
+    KnownProxyProduct { name_keywords: &["kong"], class_keyword: "kong", preset: "nginx" },
+    KnownProxyProduct { name_keywords: &["contour"], class_keyword: "contour", preset: "envoy" },
+    ISTIO_PROXY_PRODUCT,
+    ENVOY_PROXY_PRODUCT,
 ];
 /// Parts of the names of workloads that are installed with a controller but proxy no requests.
-const NON_PROXY_WORDS: [&str; 8] =
+const NON_PROXY_NAME_KEYWORDS: [&str; 8] =
     ["admission", "default", "operator", "cert", "patch", "forward-auth", "migrations", "postgres"];
-/// The products of the proxies that a profile describes, by `router` preset. They serve only Gateways.
-static PROFILED_NGINX: KnownProxyProduct = KnownProxyProduct { names: &[], class: "nginx", preset: "nginx" };
-static PROFILED_ENVOY: KnownProxyProduct = ENVOY;
+/// The proxy product for workloads whose product profile sets `router` to `nginx`. Such proxies serve only Gateways.
+static PROFILE_DEFINED_NGINX_PROXY: KnownProxyProduct =
+    KnownProxyProduct { name_keywords: &[], class_keyword: "nginx", preset: "nginx" };
+static PROFILE_DEFINED_ENVOY_PROXY: KnownProxyProduct = ENVOY_PROXY_PRODUCT;
 /// Pod labels that name the Gateway which a proxy was created for.
-const GATEWAY_LABELS: [&str; 2] =
+const GATEWAY_NAME_POD_LABELS: [&str; 2] =
     ["gateway.networking.k8s.io/gateway-name", "gateway.envoyproxy.io/owning-gateway-name"];
 /// The pod label with the Gateway's namespace, if the proxy runs in another one.
 const GATEWAY_NAMESPACE_LABEL: &str = "gateway.envoyproxy.io/owning-gateway-namespace";
@@ -52,15 +54,14 @@ const GATEWAY_CLASS_LABEL: &str = "gateway.envoyproxy.io/owning-gatewayclass";
 /// A workload that can proxy requests to other workloads.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ProxyWorkload {
-    /// Index of the workload.
-    pub(super) app: usize,
+    pub(super) app_index: usize,
     product: &'static KnownProxyProduct,
 }
 
 impl ProxyWorkload {
     /// Sets `router` in the workload's table to the preset for this proxy.
     pub(super) fn add_router_key(self, app: &mut App<'_>) {
-        let reason = match self.product.preset == "envoy" || self.product.class == "nginx" {
+        let reason = match self.product.preset == "envoy" || self.product.class_keyword == "nginx" {
             true => "ingress controller detected from the workload's name or image",
             false => "closest available preset for this ingress controller",
         };
@@ -68,23 +69,23 @@ impl ProxyWorkload {
     }
 }
 
-/// The running proxies in the input.
+/// The running ingress controllers and gateway proxies among the imported workloads.
 pub(super) struct ProxyWorkloads<'r, 'a> {
     apps: &'r [App<'a>],
-    all: Vec<ProxyWorkload>,
-    /// The proxies that a profile describes, which are not in `all`.
-    profiled: Vec<ProxyWorkload>,
+    recognized: Vec<ProxyWorkload>,
+    /// The proxies that are recognized by a product profile instead of the built-in list of proxy products.
+    profile_defined: Vec<ProxyWorkload>,
 }
 
 impl<'r, 'a> ProxyWorkloads<'r, 'a> {
     pub(super) fn new(apps: &'r [App<'a>], profiles: &Profiles) -> ProxyWorkloads<'r, 'a> {
-        let mut routers = ProxyWorkloads { apps, all: Vec::new(), profiled: Vec::new() };
+        let mut routers = ProxyWorkloads { apps, recognized: Vec::new(), profile_defined: Vec::new() };
         for (index, app) in apps.iter().enumerate().filter(|(_, app)| live::has_ready_pod(app)) {
-            let router = |product| ProxyWorkload { app: index, product };
+            let router = |product| ProxyWorkload { app_index: index, product };
             match profiles.find_network_setting(app, |rule| rule.router) {
-                Some((_, RouterPreset::Nginx)) => routers.profiled.push(router(&PROFILED_NGINX)),
-                Some((_, RouterPreset::Envoy)) => routers.profiled.push(router(&PROFILED_ENVOY)),
-                None => routers.all.extend(detect_proxy_product(app).map(router)),
+                Some((_, RouterPreset::Nginx)) => routers.profile_defined.push(router(&PROFILE_DEFINED_NGINX_PROXY)),
+                Some((_, RouterPreset::Envoy)) => routers.profile_defined.push(router(&PROFILE_DEFINED_ENVOY_PROXY)),
+                None => routers.recognized.extend(detect_proxy_product(app).map(router)),
             }
         }
         routers
@@ -96,16 +97,20 @@ impl<'r, 'a> ProxyWorkloads<'r, 'a> {
             word.split_once('=').is_some_and(|(flag, value)| flag.contains("class") && class_names.contains(&value))
         };
         let has_flag = |router: &&ProxyWorkload| {
-            let words =
-                self.apps[router.app].containers().flat_map(|it| it.items_at("args").chain(it.items_at("command")));
+            let words = self.apps[router.app_index]
+                .containers()
+                .flat_map(|it| it.items_at("args").chain(it.items_at("command")));
             words.filter_map(YamlRef::text).any(is_class_flag)
         };
-        let is_named = |product: &KnownProxyProduct| class_names.iter().any(|name| name.contains(product.class));
+        let is_named =
+            |product: &KnownProxyProduct| class_names.iter().any(|name| name.contains(product.class_keyword));
         // A class that names no product is probably served by whichever ingress controller is installed.
         let serves_any = |router: &&ProxyWorkload| {
-            !PROXY_PRODUCTS.iter().any(is_named) && ![ISTIO.class, ENVOY.class].contains(&router.product.class)
+            !PROXY_PRODUCTS.iter().any(is_named)
+                && ![ISTIO_PROXY_PRODUCT.class_keyword, ENVOY_PROXY_PRODUCT.class_keyword]
+                    .contains(&router.product.class_keyword)
         };
-        let all = || self.all.iter();
+        let all = || self.recognized.iter();
         all()
             .find(has_flag)
             .or_else(|| all().find(|it| is_named(it.product)))
@@ -116,38 +121,45 @@ impl<'r, 'a> ProxyWorkloads<'r, 'a> {
     /// Finds the proxy that was created for the Gateway with this namespace and name.
     pub(super) fn find_proxy_created_for_gateway(&self, namespace: &str, name: &str) -> Option<ProxyWorkload> {
         let is_for_it = |router: &&ProxyWorkload| {
-            let app = &self.apps[router.app];
+            let app = &self.apps[router.app_index];
             gateway_name(app) == Some(name)
                 && pod_label_value(app, GATEWAY_NAMESPACE_LABEL).unwrap_or(app.object.namespace) == namespace
         };
-        self.profiled.iter().chain(&self.all).find(is_for_it).copied()
+        self.profile_defined.iter().chain(&self.recognized).find(is_for_it).copied()
     }
 
     /// Finds the proxy of a Gateway API Gateway: its own, or one that it shares with other Gateways.
     pub(super) fn find_gateway_proxy(&self, gateway: &Gateway<'_, '_>) -> Option<ProxyWorkload> {
         let is_shared_by_profile = |router: &&ProxyWorkload| {
-            let app = &self.apps[router.app];
+            let app = &self.apps[router.app_index];
             gateway_name(app).is_none()
                 && pod_label_value(app, GATEWAY_CLASS_LABEL).is_none_or(|class| class == gateway.class_name)
                 && gateway.controller.is_some_and(|(it, _)| it.has_network_rule_for(app, |rule| rule.router.is_some()))
         };
         // Istio and Envoy Gateway create a proxy for each Gateway; the other products share one proxy among Gateways.
         let is_shared_by_name = |router: &&ProxyWorkload| {
-            let (class, names) = (router.product.class, [Some(gateway.class_name), gateway.controller_name()]);
+            let (class, names) = (router.product.class_keyword, [Some(gateway.class_name), gateway.controller_name()]);
             gateway.data_plane() != Some(DataPlane::Deployment)
-                && ![ISTIO.class, ENVOY.class].contains(&class)
+                && ![ISTIO_PROXY_PRODUCT.class_keyword, ENVOY_PROXY_PRODUCT.class_keyword].contains(&class)
                 && names.iter().flatten().any(|name| name.contains(class))
         };
-        let shared =
-            || self.profiled.iter().find(is_shared_by_profile).or_else(|| self.all.iter().find(is_shared_by_name));
+        let shared = || {
+            self.profile_defined
+                .iter()
+                .find(is_shared_by_profile)
+                .or_else(|| self.recognized.iter().find(is_shared_by_name))
+        };
         self.find_proxy_created_for_gateway(gateway.object.namespace, gateway.object.name).or_else(|| shared().copied())
     }
 
     /// The proxy that an Istio Gateway selects, or any Istio gateway if that object is not in the input.
     pub(super) fn find_istio_gateway_proxy(&self, gateway: Option<Object<'_>>) -> Option<ProxyWorkload> {
-        let selector = Selector::from_label_map(gateway.and_then(|it| it.at.get("spec.selector")));
-        let selects = |it: &&ProxyWorkload| it.product.class == ISTIO.class && selector.fits(&self.apps[it.app].labels);
-        self.all.iter().find(selects).copied()
+        let selector = Selector::from_label_map(gateway.and_then(|it| it.yaml.get("spec.selector")));
+        let selects = |it: &&ProxyWorkload| {
+            it.product.class_keyword == ISTIO_PROXY_PRODUCT.class_keyword
+                && selector.fits(&self.apps[it.app_index].labels)
+        };
+        self.recognized.iter().find(selects).copied()
     }
 }
 
@@ -157,7 +169,7 @@ fn pod_label_value<'a>(app: &App<'a>, name: &str) -> Option<&'a str> {
 
 /// The name of the Gateway that a proxy was created for.
 fn gateway_name<'a>(app: &App<'a>) -> Option<&'a str> {
-    GATEWAY_LABELS.iter().find_map(|name| pod_label_value(app, name))
+    GATEWAY_NAME_POD_LABELS.iter().find_map(|name| pod_label_value(app, name))
 }
 
 /// Identifies the proxy that a workload runs. Only the main container counts: an application with an Envoy sidecar is
@@ -166,14 +178,19 @@ fn detect_proxy_product(app: &App<'_>) -> Option<&'static KnownProxyProduct> {
     let name = app.object.name;
     // The name of a proxy that was created for a Gateway can contain any word, such as the namespace `default`.
     if client_exemptions::is_proxy_control_plane(app)
-        || gateway_name(app).is_none() && NON_PROXY_WORDS.iter().any(|word| name.contains(word))
+        || gateway_name(app).is_none() && NON_PROXY_NAME_KEYWORDS.iter().any(|word| name.contains(word))
     {
         return None;
     }
-    let Some(main) = app.pod.items_at("containers").find(|container| !mesh::is_mesh_proxy(container)) else {
-        let is_istio = app.pod.items_at("containers").any(|container| container.text_at("name") == Some("istio-proxy"));
-        return PROXY_PRODUCTS.iter().find(|product| is_istio && product.class == ISTIO.class);
+    let Some(main) = app.pod_spec.items_at("containers").find(|container| !mesh::is_mesh_proxy(container)) else {
+        let is_istio =
+            app.pod_spec.items_at("containers").any(|container| container.text_at("name") == Some("istio-proxy"));
+        return PROXY_PRODUCTS
+            .iter()
+            .find(|product| is_istio && product.class_keyword == ISTIO_PROXY_PRODUCT.class_keyword);
     };
     let image = main.text_at("image").unwrap_or_default();
-    PROXY_PRODUCTS.iter().find(|product| product.names.iter().any(|word| name.contains(word) || image.contains(word)))
+    PROXY_PRODUCTS
+        .iter()
+        .find(|product| product.name_keywords.iter().any(|word| name.contains(word) || image.contains(word)))
 }

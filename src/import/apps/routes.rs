@@ -8,7 +8,7 @@ use super::lookup::ObjectIndex;
 use super::podless_services::{PodlessBackend, PodlessServiceReporter};
 use super::routers::{ProxyWorkload, ProxyWorkloads};
 use super::services::Service;
-use crate::base::CollectMap;
+use crate::base::CollectBTreeMap;
 use crate::import::gaps::{Gap, UnsimulatedPart};
 use crate::import::kinds::Kind;
 use crate::import::objects::Object;
@@ -29,10 +29,10 @@ pub(super) enum RouteFrontend<'a> {
     /// An AWS Network Load Balancer.
     Nlb,
     /// A proxy on every node, which receives connections through this Service.
-    Nodes(Object<'a>),
-    /// A proxy among the workloads.
-    Router(ProxyWorkload),
-    /// A controller that is not in the input.
+    PerNodeProxy(Object<'a>),
+    /// An ingress controller or gateway proxy that is one of the imported workloads.
+    Proxy(ProxyWorkload),
+    /// A load balancer or ingress controller that is not in the input or has no built-in model.
     Unknown,
 }
 
@@ -40,14 +40,14 @@ pub(super) enum RouteFrontend<'a> {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ExternalRoute<'s, 'a> {
     pub(super) object: Object<'a>,
-    pub(super) carrier: RouteFrontend<'a>,
+    pub(super) frontend: RouteFrontend<'a>,
     pub(super) backend: &'s Service<'a>,
 }
 
 /// Resolves Ingresses and routes against the other objects in the input.
 pub(super) struct RouteResolver<'r, 'a> {
-    pub(super) lookup: &'r ObjectIndex<'a>,
-    pub(super) routers: ProxyWorkloads<'r, 'a>,
+    pub(super) object_index: &'r ObjectIndex<'a>,
+    pub(super) proxies: ProxyWorkloads<'r, 'a>,
     pub(super) profiles: &'r Profiles,
     pub(super) cloud: Option<Cloud>,
 }
@@ -68,7 +68,7 @@ impl<'a> RouteResolver<'_, 'a> {
         for object in objects.iter().filter(|object| matches!(object.kind, Kind::Ingress | Kind::Route)) {
             let mut backends = BTreeSet::new();
             object
-                .at
+                .yaml
                 .field("spec")
                 .into_iter()
                 .for_each(|spec| collect_backend_service_names(spec, object.namespace, &mut backends));
@@ -76,16 +76,16 @@ impl<'a> RouteResolver<'_, 'a> {
             gateways.extend(self.gateways_without_proxies(object).into_iter().map(|it| ((it.namespace, it.name), it)));
             for (namespace, name) in backends {
                 if let Some(backend) = by_name.get(&(namespace, name)).filter(|it| !it.apps.is_empty()) {
-                    routes.extend(carriers.iter().map(|it| ExternalRoute { object: *object, carrier: *it, backend }));
+                    routes.extend(carriers.iter().map(|it| ExternalRoute { object: *object, frontend: *it, backend }));
                 } else {
-                    let service = self.lookup.get("Service", namespace, name);
+                    let service = self.object_index.get("Service", namespace, name);
                     let backend = PodlessBackend { namespace, name, object: service, is_exposed: !carriers.is_empty() };
                     unreached.report_podless_backend(object, backend, cluster);
                 }
             }
         }
         unreached.report_podless_services(services, cluster);
-        cluster.gaps.extend(gateways.values().map(missing_gateway_proxy_gap));
+        cluster.unsimulated_inputs.extend(gateways.values().map(missing_gateway_proxy_gap));
         routes
     }
 
@@ -93,33 +93,34 @@ impl<'a> RouteResolver<'_, 'a> {
     fn frontends_serving_route(&self, route: &Object<'a>) -> Vec<RouteFrontend<'a>> {
         if route.kind == Kind::Ingress {
             vec![self.ingress_frontend(route)]
-        } else if route.word == "VirtualService" {
-            let gateways = route.at.items_at("spec.gateways").filter_map(YamlRef::text).filter(|name| *name != "mesh");
+        } else if route.kind_name == "VirtualService" {
+            let gateways =
+                route.yaml.items_at("spec.gateways").filter_map(YamlRef::text).filter(|name| *name != "mesh");
             let carrier = |reference: &str| {
                 let (namespace, name) = reference.split_once('/').unwrap_or((route.namespace, reference));
-                self.routers
-                    .find_istio_gateway_proxy(self.lookup.get("Gateway", namespace, name))
-                    .map_or(RouteFrontend::Unknown, RouteFrontend::Router)
+                self.proxies
+                    .find_istio_gateway_proxy(self.object_index.get("Gateway", namespace, name))
+                    .map_or(RouteFrontend::Unknown, RouteFrontend::Proxy)
             };
             gateways.map(carrier).collect()
         } else {
             let parents =
-                route.at.items_at("spec.parentRefs").filter(|parent| parent.text_at("kind") != Some("Service"));
+                route.yaml.items_at("spec.parentRefs").filter(|parent| parent.text_at("kind") != Some("Service"));
             parents.map(|parent| self.gateway_frontend(parent, route.namespace)).collect()
         }
     }
 
     fn ingress_frontend(&self, ingress: &Object<'a>) -> RouteFrontend<'a> {
-        let named = ingress.at.text_at("spec.ingressClassName").or(ingress.annotation("kubernetes.io/ingress.class"));
+        let named = ingress.yaml.text_at("spec.ingressClassName").or(ingress.annotation("kubernetes.io/ingress.class"));
         let class = match named {
-            Some(name) => self.lookup.get_cluster_scoped("IngressClass", name),
-            None => self.lookup.find_default_class_object("IngressClass", &[DEFAULT_INGRESS_CLASS]),
+            Some(name) => self.object_index.get_cluster_scoped("IngressClass", name),
+            None => self.object_index.find_default_class_object("IngressClass", &[DEFAULT_INGRESS_CLASS]),
         };
         let name = named.or(class.map(|class| class.name));
-        let controller = class.and_then(|class| class.at.text_at("spec.controller"));
+        let controller = class.and_then(|class| class.yaml.text_at("spec.controller"));
         let is_annotated = |prefix: &str| {
             ingress
-                .at
+                .yaml
                 .get("metadata.annotations")
                 .into_iter()
                 .flat_map(YamlRef::map_entries)
@@ -140,29 +141,30 @@ impl<'a> RouteResolver<'_, 'a> {
             (_, Some("azure-application-gateway" | "azure/application-gateway")) => RouteFrontend::Unknown,
             _ => {
                 let names: Vec<&str> = name.into_iter().chain(controller).collect();
-                self.routers.find_ingress_controller(&names).map_or(RouteFrontend::Unknown, RouteFrontend::Router)
+                self.proxies.find_ingress_controller(&names).map_or(RouteFrontend::Unknown, RouteFrontend::Proxy)
             }
         }
     }
 
     fn gateway_frontend(&self, parent_ref: YamlRef<'a>, namespace: &str) -> RouteFrontend<'a> {
-        let Some(gateway) = Gateway::from_route_parent_ref(parent_ref, namespace, self.lookup, self.profiles) else {
+        let Some(gateway) = Gateway::from_route_parent_ref(parent_ref, namespace, self.object_index, self.profiles)
+        else {
             let namespace = parent_ref.text_at("namespace").unwrap_or(namespace);
             let router = parent_ref
                 .text_at("name")
-                .and_then(|name| self.routers.find_proxy_created_for_gateway(namespace, name));
-            return router.map_or(RouteFrontend::Unknown, RouteFrontend::Router);
+                .and_then(|name| self.proxies.find_proxy_created_for_gateway(namespace, name));
+            return router.map_or(RouteFrontend::Unknown, RouteFrontend::Proxy);
         };
         match gateway.data_plane() {
-            Some(DataPlane::GoogleHttp) => RouteFrontend::GoogleHttp,
+            Some(DataPlane::GoogleHttpLoadBalancer) => RouteFrontend::GoogleHttp,
             Some(DataPlane::Alb) => RouteFrontend::Alb { auto_mode: false },
             Some(DataPlane::Nlb) => RouteFrontend::Nlb,
             Some(DataPlane::External) => RouteFrontend::Unknown,
-            Some(DataPlane::Nodes) => {
-                gateway.service_exposed_on_every_node(self.lookup).map_or(RouteFrontend::Unknown, RouteFrontend::Nodes)
-            }
+            Some(DataPlane::AnyNode) => gateway
+                .service_exposed_on_every_node(self.object_index)
+                .map_or(RouteFrontend::Unknown, RouteFrontend::PerNodeProxy),
             Some(DataPlane::Deployment) | None => {
-                self.routers.find_gateway_proxy(&gateway).map_or(RouteFrontend::Unknown, RouteFrontend::Router)
+                self.proxies.find_gateway_proxy(&gateway).map_or(RouteFrontend::Unknown, RouteFrontend::Proxy)
             }
         }
     }
@@ -171,9 +173,9 @@ impl<'a> RouteResolver<'_, 'a> {
     fn gateways_without_proxies(&self, route: &Object<'a>) -> Vec<Object<'a>> {
         let is_unknown =
             |parent: &YamlRef<'a>| matches!(self.gateway_frontend(*parent, route.namespace), RouteFrontend::Unknown);
-        let parents = route.at.items_at("spec.parentRefs").filter(is_unknown);
-        let gateways =
-            parents.filter_map(|it| Gateway::from_route_parent_ref(it, route.namespace, self.lookup, self.profiles));
+        let parents = route.yaml.items_at("spec.parentRefs").filter(is_unknown);
+        let gateways = parents
+            .filter_map(|it| Gateway::from_route_parent_ref(it, route.namespace, self.object_index, self.profiles));
         gateways.filter(|it| it.data_plane() != Some(DataPlane::External)).map(|it| it.object).collect()
     }
 }
@@ -184,7 +186,7 @@ fn missing_gateway_proxy_gap(gateway: &Object<'_>) -> Gap {
         gateway.display_name()
     );
     let fix = "read the cluster with --context NAME, which includes the proxies that the gateway controller creates";
-    Gap::for_object(UnsimulatedPart::Gateway, gateway, message, fix)
+    Gap::for_object(UnsimulatedPart::GatewayProxies, gateway, message, fix)
 }
 
 /// Collects the namespace and name of each Service that a route refers to: `backend.service.name`,
@@ -198,7 +200,8 @@ pub(in crate::import) fn collect_backend_service_names<'a>(
         let reference =
             |yaml: YamlRef<'a>| Some((yaml.text_at("namespace").unwrap_or(namespace), yaml.text_at("name")?));
         match key {
-            // This port name makes a backend stand for an action of the AWS Load Balancer Controller.
+            // The port name `use-annotation` marks an AWS Load Balancer Controller action, so the backend is not a
+            // Service.
             _ if [value.text_at("port.name"), yaml.text_at("servicePort")].contains(&Some("use-annotation")) => {}
             "serviceName" => backends.extend(value.text().map(|name| (namespace, name))),
             "service" | "to" => backends.extend(reference(value)),

@@ -21,7 +21,7 @@ fn metrics_server_workload_name(apps: &[App<'_>], services: &[Service<'_>], obje
     let is_metrics_api = |object: &&Object<'_>| {
         object.kind == Kind::ApiService && object.name.split_once('.').is_some_and(|(_, it)| it == "metrics.k8s.io")
     };
-    let name = objects.iter().find(is_metrics_api)?.at.text_at("spec.service.name")?;
+    let name = objects.iter().find(is_metrics_api)?.yaml.text_at("spec.service.name")?;
     let app = services.iter().find(|service| service.object.name == name)?.apps.first()?;
     Some(apps[*app].name.clone())
 }
@@ -38,31 +38,35 @@ pub(in crate::import) fn apply_autoscalers(
     for (index, app) in apps.iter().enumerate() {
         by_name.entry((app.object.namespace, app.object.name)).or_default().push(index);
     }
-    for scaler in objects.iter().filter(|object| matches!(object.kind, Kind::Autoscaler | Kind::ScaledObject)) {
+    for scaler in objects.iter().filter(|object| matches!(object.kind, Kind::Hpa | Kind::ScaledObject)) {
         let named =
-            scaler.at.text_at("spec.scaleTargetRef.name").and_then(|name| by_name.get(&(scaler.namespace, name)));
+            scaler.yaml.text_at("spec.scaleTargetRef.name").and_then(|name| by_name.get(&(scaler.namespace, name)));
         let target = named.into_iter().flatten().copied().find(|index| is_scale_target(scaler, &apps[*index]));
         let simulated = match target {
             Some(index) => apply_autoscaler(&mut apps[index], scaler, metrics.as_deref()),
             None => Err(format!("the scale target of `{}` is not in the input", scaler.name)),
         };
         if let Err(reason) = simulated {
-            unsupported.push(UnsupportedField { field: scaler.word.to_owned(), reason, spot: scaler.at.location() });
+            unsupported.push(UnsupportedField {
+                field: scaler.kind_name.to_owned(),
+                reason,
+                location: scaler.yaml.location(),
+            });
         }
     }
 }
 
 fn is_scale_target(scaler: &Object<'_>, app: &App<'_>) -> bool {
-    let target = |field| scaler.at.get("spec.scaleTargetRef")?.text_at(field);
+    let target = |field| scaler.yaml.get("spec.scaleTargetRef")?.text_at(field);
     // A workload that is known only from its pods has their direct owner's kind, so its kind is not compared.
-    let has_kind = app.object.kind == Kind::Pod || target("kind").unwrap_or("Deployment") == app.object.word;
+    let has_kind = app.object.kind == Kind::Pod || target("kind").unwrap_or("Deployment") == app.object.kind_name;
     app.object.namespace == scaler.namespace && target("name") == Some(app.object.name) && has_kind
 }
 
 /// Applies an autoscaler to its workload. The error says why later scaling is not simulated.
 fn apply_autoscaler(app: &mut App<'_>, scaler: &Object<'_>, metrics_server_name: Option<&str>) -> Result<(), String> {
     let (name, is_keda) = (scaler.name, scaler.kind == Kind::ScaledObject);
-    let count = |path: &str| scaler.at.u64_at(path).and_then(|count| u32::try_from(count).ok());
+    let count = |path: &str| scaler.yaml.u64_at(path).and_then(|count| u32::try_from(count).ok());
     let (least, most) = match is_keda {
         true => ("spec.minReplicaCount", "spec.maxReplicaCount"),
         false => ("spec.minReplicas", "spec.maxReplicas"),
@@ -70,14 +74,14 @@ fn apply_autoscaler(app: &mut App<'_>, scaler: &Object<'_>, metrics_server_name:
     // A workload that can scale to zero has one replica as soon as it has work.
     let min = count(least).unwrap_or(1).max(1);
     let max = count(most).unwrap_or(DEFAULT_MAX_REPLICAS).max(min);
-    let at_min = Sourced::from_input(min, scaler.at.get(least).unwrap_or(scaler.at).location());
-    let is_live = app.object.at.get("metadata.uid").is_some() || app.object.at.get("status.replicas").is_some();
+    let at_min = Sourced::from_input(min, scaler.yaml.get(least).unwrap_or(scaler.yaml).location());
+    let is_live = app.object.yaml.get("metadata.uid").is_some() || app.object.yaml.get("status.replicas").is_some();
     let target = cpu_and_rps_targets(scaler);
-    let has_no_cpu = app.table.rows.iter().any(|row| row.key == "cpu" && row.value == "0");
+    let has_no_cpu = app.table.lines.iter().any(|row| row.key == "cpu" && row.value == "0");
     let lacks_requests = has_no_cpu && target.as_ref().is_some_and(|(_, rate)| rate.is_none());
     let paused_at = scaler.annotation("autoscaling.keda.sh/paused-replicas").and_then(|count| count.parse().ok());
     if let Some(count) = paused_at.filter(|_| !is_live) {
-        app.replicas = Sourced::from_input(count, scaler.at.location());
+        app.replicas = Sourced::from_input(count, scaler.yaml.location());
     }
     // Unlike KEDA, an HPA does not scale a workload that has zero replicas.
     if paused_at.is_some() || app.replicas.value == 0 && (is_live || !is_keda) {
@@ -88,8 +92,8 @@ fn apply_autoscaler(app: &mut App<'_>, scaler: &Object<'_>, metrics_server_name:
         if !lacks_requests || app.replicas.value < min {
             app.replicas = at_min;
         }
-    } else if app.object.kind != Kind::Pod && app.object.at.get("spec.replicas").is_none() {
-        let status = app.object.at.get("status.replicas");
+    } else if app.object.kind != Kind::Pod && app.object.yaml.get("spec.replicas").is_none() {
+        let status = app.object.yaml.get("status.replicas");
         let current = status.and_then(|at| Some(Sourced::from_input(u32::try_from(at.as_int()?).ok()?, at.location())));
         app.replicas = current.filter(|count| count.value >= min).unwrap_or(at_min);
     } else if app.object.kind != Kind::Pod && app.replicas.value < min {
@@ -111,7 +115,11 @@ fn apply_autoscaler(app: &mut App<'_>, scaler: &Object<'_>, metrics_server_name:
     if !app.table.has_key("hpa") {
         let by = rate.map_or(format!("target_cpu = {cpu}"), |rate| format!("target = {rate}"));
         let served = metrics_server_name.map_or(String::new(), |name| format!(", metrics = {}", toml_string(name)));
-        app.table.add_from_input("hpa", format!("{{ min = {min}, max = {max}, {by}{served} }}"), scaler.at.location());
+        app.table.add_from_input(
+            "hpa",
+            format!("{{ min = {min}, max = {max}, {by}{served} }}"),
+            scaler.yaml.location(),
+        );
     }
     Ok(())
 }
@@ -124,16 +132,16 @@ fn cpu_and_rps_targets(autoscaler: &Object<'_>) -> Option<(String, Option<u32>)>
             .filter(|percent| (1..=100).contains(percent))
             .map(|percent| format!("{:.2}", percent as f64 / 100.0))
     };
-    if let Some(at) = autoscaler.at.get("spec.targetCPUUtilizationPercentage") {
+    if let Some(at) = autoscaler.yaml.get("spec.targetCPUUtilizationPercentage") {
         return Some((share(at)?, None));
     }
     if let Some(trigger) =
-        autoscaler.at.items_at("spec.triggers").find(|trigger| trigger.text_at("type") == Some("cpu"))
+        autoscaler.yaml.items_at("spec.triggers").find(|trigger| trigger.text_at("type") == Some("cpu"))
     {
         let kind = trigger.text_at("metricType").or(trigger.text_at("metadata.type"));
         return Some((share(trigger.get("metadata.value").filter(|_| kind == Some("Utilization"))?)?, None));
     }
-    let metrics: Vec<YamlRef<'_>> = autoscaler.at.items_at("spec.metrics").collect();
+    let metrics: Vec<YamlRef<'_>> = autoscaler.yaml.items_at("spec.metrics").collect();
     let is_cpu = |metric: &&YamlRef<'_>| metric.text_at("resource.name") == Some("cpu");
     if let Some(metric) = metrics.iter().find(is_cpu) {
         let old = metric.get("resource.targetAverageUtilization");
@@ -149,5 +157,5 @@ fn cpu_and_rps_targets(autoscaler: &Object<'_>) -> Option<(String, Option<u32>)>
         return Some(("0.8".to_owned(), Some(rate)));
     }
     // An HPA without metrics defaults to 80% CPU utilization. Source: kubernetes `pkg/apis/autoscaling/v1/defaults.go`.
-    metrics.is_empty().then(|| ("0.8".to_owned(), None)).filter(|_| autoscaler.kind == Kind::Autoscaler)
+    metrics.is_empty().then(|| ("0.8".to_owned(), None)).filter(|_| autoscaler.kind == Kind::Hpa)
 }

@@ -12,16 +12,16 @@ use crate::import::selector::Selector;
 use crate::import::tree::YamlRef;
 
 /// The port on which the API server calls a Service by default. Source: kubernetes/api `ServiceReference`.
-const DEFAULT_API_PORT: &str = "443";
+const DEFAULT_SERVICE_REFERENCE_PORT: &str = "443";
 /// The ports on which webhooks usually accept the API server's TLS connections; an estimate.
 const WEBHOOK_PORTS: [&str; 3] = ["443", "8443", "9443"];
 /// Words in the names of ports that only monitoring systems connect to.
-const MONITORING_WORDS: [&str; 7] =
+const MONITORING_PORT_NAME_KEYWORDS: [&str; 7] =
     ["prometheus", "monitoring", "health", "healthz", "healthcheck", "profiling", "pprof"];
-/// Endings that mark a port as an application's own despite one of [`MONITORING_WORDS`], as in `health-api`.
-const APPLICATION_SUFFIXES: [&str; 3] = ["-api", "-ui", "-web"];
+/// Endings that mark a port as an application's own despite one of [`MONITORING_PORT_NAME_KEYWORDS`], as in `health-api`.
+const APPLICATION_PORT_NAME_SUFFIXES: [&str; 3] = ["-api", "-ui", "-web"];
 /// Endings of the names of Services that only monitoring systems connect to.
-const MONITORING_SUFFIXES: [&str; 3] = ["-metrics", "-metrics-service", "-exporter"];
+const MONITORING_SERVICE_NAME_SUFFIXES: [&str; 3] = ["-metrics", "-metrics-service", "-exporter"];
 
 /// The kind of client that connects to a Service port. A Service with several ports gets the first matching variant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -48,19 +48,19 @@ impl<'a> Service<'a> {
     /// `spec.type`: `LoadBalancer`, `NodePort` or `ClusterIP`.
     pub(in crate::import) fn service_type(&self) -> &'a str {
         self.object
-            .at
+            .yaml
             .text_at("spec.type")
             .filter(|it| matches!(*it, "LoadBalancer" | "NodePort"))
             .unwrap_or("ClusterIP")
     }
 
     pub(super) fn is_headless(&self) -> bool {
-        self.object.at.text_at("spec.clusterIP") == Some("None")
+        self.object.yaml.text_at("spec.clusterIP") == Some("None")
     }
 
     /// Whether one of the Service's ports has this number.
     pub(in crate::import) fn has_port(&self, number: &str) -> bool {
-        self.object.at.items_at("spec.ports").any(|port| port.text_at("port") == Some(number))
+        self.object.yaml.items_at("spec.ports").any(|port| port.text_at("port") == Some(number))
     }
 }
 
@@ -74,12 +74,12 @@ pub(in crate::import) fn resolve_services<'a>(
     let api_calls = ports_called_by_api_server(lookup);
     let (mut services, labels) = (Vec::new(), WorkloadLabelIndex::new(apps));
     for object in objects.iter().filter(|object| object.kind == Kind::Service) {
-        let selector = Selector::from_label_map(object.at.get("spec.selector"));
-        if selector.is_empty() || object.at.text_at("spec.type") == Some("ExternalName") {
+        let selector = Selector::from_label_map(object.yaml.get("spec.selector"));
+        if selector.is_empty() || object.yaml.text_at("spec.type") == Some("ExternalName") {
             continue;
         }
         let calls = api_calls.get(&(object.namespace, object.name)).map_or(&[][..], Vec::as_slice);
-        let ports = object.at.items_at("spec.ports").map(|port| (classify_service_port(object, port, calls), port));
+        let ports = object.yaml.items_at("spec.ports").map(|port| (classify_service_port(object, port, calls), port));
         let for_clients = ports.clone().filter(|(purpose, _)| *purpose == PortPurpose::Clients);
         let purpose = ports.map(|(purpose, _)| purpose).min().unwrap_or(PortPurpose::Clients);
         let mut selected: Vec<usize> = by_role.get(&object.identity()).into_iter().flatten().copied().collect();
@@ -93,7 +93,7 @@ pub(in crate::import) fn resolve_services<'a>(
             match app.pods_matching_selector(object.namespace, &selector) {
                 SelectedPodCount::None => continue,
                 SelectedPodCount::Some(count) if purpose == PortPurpose::Clients => {
-                    app.table.gaps.push(partial_pod_selection_gap(object, count))
+                    app.table.unsimulated_inputs.push(partial_pod_selection_gap(object, count))
                 }
                 SelectedPodCount::Some(_) | SelectedPodCount::All => {}
             }
@@ -132,18 +132,18 @@ fn ports_called_by_api_server<'a>(
 ) -> BTreeMap<(&'a str, &'a str), Vec<PortCalledByApiServer<'a>>> {
     let configurations =
         lookup.all_of_kind("MutatingWebhookConfiguration").chain(lookup.all_of_kind("ValidatingWebhookConfiguration"));
-    let admission = configurations.flat_map(|object| object.at.items_at("webhooks"));
+    let admission = configurations.flat_map(|object| object.yaml.items_at("webhooks"));
     let conversion =
-        lookup.all_of_kind("CustomResourceDefinition").filter_map(|it| it.at.get("spec.conversion.webhook"));
+        lookup.all_of_kind("CustomResourceDefinition").filter_map(|it| it.yaml.get("spec.conversion.webhook"));
     let webhooks =
         admission.chain(conversion).filter_map(|it| Some((it.get("clientConfig.service")?, PortPurpose::Webhook)));
     let apis = lookup
         .all_of_kind("APIService")
-        .filter_map(|it| Some((it.at.get("spec.service")?, PortPurpose::AggregatedApi)));
+        .filter_map(|it| Some((it.yaml.get("spec.service")?, PortPurpose::AggregatedApi)));
     let mut calls: BTreeMap<_, Vec<PortCalledByApiServer<'a>>> = BTreeMap::new();
     for (service, purpose) in webhooks.chain(apis) {
         let key = (service.text_at("namespace").unwrap_or("default"), service.text_at("name").unwrap_or_default());
-        let port = service.text_at("port").unwrap_or(DEFAULT_API_PORT);
+        let port = service.text_at("port").unwrap_or(DEFAULT_SERVICE_REFERENCE_PORT);
         calls.entry(key).or_default().push(PortCalledByApiServer { port, purpose });
     }
     calls
@@ -155,16 +155,18 @@ fn classify_service_port(service: &Object<'_>, port: YamlRef<'_>, calls: &[PortC
         return call.purpose;
     }
     let names = [port.text_at("name"), port.text_at("targetPort")].into_iter().flatten();
-    let is_monitoring = |word: &str| word.contains("metrics") || MONITORING_WORDS.contains(&word);
+    let is_monitoring = |word: &str| word.contains("metrics") || MONITORING_PORT_NAME_KEYWORDS.contains(&word);
     let is_monitoring_port = |name: &str| {
-        name.split('-').any(is_monitoring) && !APPLICATION_SUFFIXES.iter().any(|suffix| name.ends_with(suffix))
+        name.split('-').any(is_monitoring)
+            && !APPLICATION_PORT_NAME_SUFFIXES.iter().any(|suffix| name.ends_with(suffix))
     };
-    if names.clone().any(is_monitoring_port) || MONITORING_SUFFIXES.iter().any(|suffix| service.name.ends_with(suffix))
+    if names.clone().any(is_monitoring_port)
+        || MONITORING_SERVICE_NAME_SUFFIXES.iter().any(|suffix| service.name.ends_with(suffix))
     {
         return PortPurpose::Monitoring;
     }
     // Operators often create their webhook configuration at run time, so that it is not among the manifests.
-    let is_internal = matches!(service.at.text_at("spec.type"), None | Some("ClusterIP"));
+    let is_internal = matches!(service.yaml.text_at("spec.type"), None | Some("ClusterIP"));
     let is_named_webhook =
         names.chain([service.name]).any(|name| name.contains("webhook") || name.contains("admission"));
     if is_internal && is_named_webhook && WEBHOOK_PORTS.contains(&number) {

@@ -1,4 +1,4 @@
-//! The time for which a product with a profile keeps serving when its pod terminates, such as CoreDNS's `lameduck`.
+//! Imports how long a known product keeps serving once its pod is terminating, such as CoreDNS's `lameduck` period.
 
 use super::App;
 use super::lookup::ObjectIndex;
@@ -10,7 +10,8 @@ use crate::import::profiles::network::GracefulShutdownRule;
 use crate::import::tables::{Origin, toml_string};
 use crate::import::tree::{Location, YamlRef};
 
-/// Sets the keys that the workload's profile gives for its shutdown. Returns whether they describe its preStop hook.
+/// Adds the shutdown settings from the workload's product profile. Returns whether those settings describe its preStop
+/// hook.
 pub(super) fn add_shutdown_keys_from_profile<'a>(
     app: &mut App<'a>,
     lookup: &ObjectIndex<'a>,
@@ -19,35 +20,38 @@ pub(super) fn add_shutdown_keys_from_profile<'a>(
     let Some((profile, shutdown)) = profiles.find_network_setting(app, |rule| rule.shutdown.as_ref()) else {
         return false;
     };
-    let spot = app.containers().next().unwrap_or(app.pod).location();
+    let spot = app.containers().next().unwrap_or(app.pod_spec).location();
     // An optional ConfigMap, such as AKS's coredns-custom, only extends the configuration.
     let lacks_config = || {
-        let required = app.pod.items_at("volumes").filter(|volume| !volume.is_true_at("configMap.optional"));
+        let required = app.pod_spec.items_at("volumes").filter(|volume| !volume.is_true_at("configMap.optional"));
         required
             .filter_map(|volume| lookup.get("ConfigMap", app.object.namespace, volume.text_at("configMap.name")?))
             .all(|config| nonempty_config_map_values(&config).next().is_none())
     };
-    let (duration, origin) = match (configured_shutdown_duration(app, shutdown, lookup), shutdown.assumed) {
-        (Some((duration, spot)), _) => (duration, Origin::Taken(spot)),
-        (None, Some(assumed)) if lacks_config() => {
-            let reason =
-                format!("{}'s configuration is not in the input, and this is the usual value", profile.product);
-            (assumed, Origin::assumed(reason))
-        }
-        (None, _) => (shutdown.default, Origin::Taken(spot)),
-    };
+    let (duration, origin) =
+        match (configured_shutdown_duration(app, shutdown, lookup), shutdown.duration_without_config_map) {
+            (Some((duration, spot)), _) => (duration, Origin::Taken(spot)),
+            (None, Some(assumed)) if lacks_config() => {
+                let reason = format!(
+                    "{}'s configuration is not in the input, and this is the usual value",
+                    profile.product_name
+                );
+                (assumed, Origin::assumed(reason))
+            }
+            (None, _) => (shutdown.default_duration, Origin::Taken(spot)),
+        };
     if duration.is_zero() {
         return false;
     }
     let path = app.containers().find_map(|container| container.text_at("readinessProbe.httpGet.path"));
-    let fails_readiness = path.is_some() && path == shutdown.failing_probe.as_deref();
+    let fails_readiness = path.is_some() && path == shutdown.failing_probe_path.as_deref();
     let [key, readiness_key] = match shutdown.is_in_pre_stop {
         true => ["pre_stop", "unready_at_stop"],
         false => ["lameduck", "lameduck_fails_readiness"],
     };
     app.table.add_line(key, toml_string(&duration.to_string()), origin);
     app.table.add_from_input(readiness_key, fails_readiness, spot);
-    if shutdown.drains {
+    if shutdown.drains_connections {
         app.table.add_from_input("on_sigterm", toml_string("drain"), spot);
     }
     shutdown.is_in_pre_stop
@@ -58,30 +62,30 @@ pub(in crate::import) fn mounted_config_maps<'a>(
     app: &App<'a>,
     lookup: &ObjectIndex<'a>,
 ) -> impl Iterator<Item = Object<'a>> {
-    let names = app.pod.items_at("volumes").filter_map(|volume| volume.text_at("configMap.name"));
+    let names = app.pod_spec.items_at("volumes").filter_map(|volume| volume.text_at("configMap.name"));
     names.filter_map(|name| lookup.get("ConfigMap", app.object.namespace, name))
 }
 
 /// The values of a ConfigMap, except those that were too long to keep.
 fn nonempty_config_map_values<'a>(config: &Object<'a>) -> impl Iterator<Item = YamlRef<'a>> + use<'a> {
-    let values = config.at.field("data").into_iter().flat_map(YamlRef::map_entries).map(|(_, value)| value);
+    let values = config.yaml.field("data").into_iter().flat_map(YamlRef::map_entries).map(|(_, value)| value);
     values.filter(|value| value.text().is_some_and(|text| !text.is_empty()))
 }
 
-/// The shortest duration that the workload's configuration gives for the setting.
+/// The shortest shutdown duration that the workload's configuration sets, and its location in the input.
 fn configured_shutdown_duration<'a>(
     app: &App<'a>,
     shutdown: &GracefulShutdownRule,
     lookup: &ObjectIndex<'a>,
 ) -> Option<(Span, Location)> {
-    let setting = shutdown.setting.as_deref()?;
+    let setting = shutdown.duration_setting_name.as_deref()?;
     let mut texts: Vec<(&str, YamlRef<'a>)> = Vec::new();
     for container in app.containers() {
         let words = ["command", "args", "lifecycle.preStop.exec.command"].map(|path| container.items_at(path));
         texts.extend(words.into_iter().flatten().map(|word| ("", word)));
         texts.extend(container.items_at("env").filter_map(|it| Some((it.text_at("name")?, it.field("value")?))));
     }
-    texts.extend(app.object.at.get("spec.template.metadata.annotations").into_iter().flat_map(YamlRef::map_entries));
+    texts.extend(app.object.yaml.get("spec.template.metadata.annotations").into_iter().flat_map(YamlRef::map_entries));
     texts.extend(
         mounted_config_maps(app, lookup).flat_map(|config| nonempty_config_map_values(&config)).map(|text| ("", text)),
     );

@@ -11,7 +11,7 @@ use crate::import::tree::YamlRef;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum SigtermReaction {
     Exit,
-    /// Nothing in the manifest shows the reaction, so it is assumed to be `Exit`.
+    /// The manifest does not show how the process reacts to SIGTERM, so it is assumed to exit at once (`Exit`).
     Unknown,
     CloseIdle,
     Drain,
@@ -22,7 +22,7 @@ enum SigtermReaction {
 #[derive(Clone, Copy, Debug)]
 struct AssumedSigtermReaction(SigtermReaction, &'static str);
 
-const DEFAULT_REACTION: AssumedSigtermReaction = AssumedSigtermReaction(
+const DEFAULT_SIGTERM_REACTION: AssumedSigtermReaction = AssumedSigtermReaction(
     SigtermReaction::Unknown,
     "manifests do not specify SIGTERM handling; see `rollproof guide facts`",
 );
@@ -36,7 +36,7 @@ struct GracefulShutdownServer {
 
 /// Known servers and their graceful stop signals. Source: the STOPSIGNAL of the official images' Dockerfiles, which is
 /// SIGTERM if they have none.
-const GRACEFUL_SERVERS: [GracefulShutdownServer; 4] = [
+const GRACEFUL_SHUTDOWN_SERVERS: [GracefulShutdownServer; 4] = [
     GracefulShutdownServer { names: &["nginx", "nginx-unprivileged"], signal: "SIGQUIT" },
     GracefulShutdownServer { names: &["httpd", "httpd-foreground"], signal: "SIGWINCH" },
     GracefulShutdownServer { names: &["haproxy"], signal: "SIGUSR1" },
@@ -58,7 +58,7 @@ struct ContainerProcess<'a> {
 
 /// Sets `on_sigterm` to the SIGTERM reaction that drops the most requests, among the serving containers.
 pub(super) fn add_sigterm_key(app: &mut App<'_>, serving_containers: &[YamlRef<'_>]) {
-    let is_pid_1 = !app.pod.is_true_at("shareProcessNamespace") && !app.pod.is_true_at("hostPID");
+    let is_pid_1 = !app.pod_spec.is_true_at("shareProcessNamespace") && !app.pod_spec.is_true_at("hostPID");
     let of_container = |container: &YamlRef<'_>| {
         // Without `command`, the image's entrypoint gets the arguments; official images execute them.
         let words: Vec<&str> =
@@ -70,7 +70,9 @@ pub(super) fn add_sigterm_key(app: &mut App<'_>, serving_containers: &[YamlRef<'
             SigtermReaction::CloseIdle,
             "ingress controllers finish their requests when they stop",
         ),
-        false => serving_containers.iter().map(of_container).min_by_key(|guess| guess.0).unwrap_or(DEFAULT_REACTION),
+        false => {
+            serving_containers.iter().map(of_container).min_by_key(|guess| guess.0).unwrap_or(DEFAULT_SIGTERM_REACTION)
+        }
     };
     let (reaction, reason) = match reaction == SigtermReaction::Unknown && clients::has_grpc_clients(app) {
         true => (SigtermReaction::Drain, "gRPC servers usually send GOAWAY and finish their calls on SIGTERM"),
@@ -129,9 +131,9 @@ impl ContainerProcess<'_> {
 
     /// Infers the reaction of a server that shuts down gracefully on only one signal, such as nginx.
     fn known_server_sigterm_reaction(self, program: &str, stop_signal: Option<&str>) -> AssumedSigtermReaction {
-        let find = |name: &str| GRACEFUL_SERVERS.iter().find(|server| server.names.contains(&name));
+        let find = |name: &str| GRACEFUL_SHUTDOWN_SERVERS.iter().find(|server| server.names.contains(&name));
         let image = find(image_name(self.container));
-        let Some(server) = find(program).or(image) else { return DEFAULT_REACTION };
+        let Some(server) = find(program).or(image) else { return DEFAULT_SIGTERM_REACTION };
         match stop_signal.or(image.map(|image| image.signal)) {
             signal if signal.unwrap_or(SIGTERM) == server.signal => AssumedSigtermReaction(
                 SigtermReaction::CloseIdle,
@@ -156,14 +158,14 @@ impl ContainerProcess<'_> {
         let Some(script) =
             script.map(|it| it.replace("\\\n", " ").replace("&&", ";").replace(">&", ">").replace("off;", "off"))
         else {
-            return DEFAULT_REACTION;
+            return DEFAULT_SIGTERM_REACTION;
         };
         let commands: Vec<Vec<&str>> = (script.lines().filter(|line| !line.trim_start().starts_with('#')))
             .flat_map(|line| line.split(';'))
             .map(|command| command.split_whitespace().map(|word| word.trim_matches(['"', '\''])).collect::<Vec<_>>())
             .filter(|words| !words.is_empty())
             .collect();
-        let Some(last) = commands.last() else { return DEFAULT_REACTION };
+        let Some(last) = commands.last() else { return DEFAULT_SIGTERM_REACTION };
         // bash and BusyBox replace themselves with a script's last command, and dash, Debian's `sh`, does not.
         let image = self.container.text_at("image").unwrap_or_default();
         let is_dash = matches!(shell, "sh" | "dash") && !image.contains("alpine") && !image.contains("busybox");
@@ -172,7 +174,7 @@ impl ContainerProcess<'_> {
         // A nested shell is not followed, which bounds the recursion.
         let is_nested = last.iter().any(|word| SHELLS.contains(&base_name(word)));
         if mentions("trap") || is_nested {
-            DEFAULT_REACTION
+            DEFAULT_SIGTERM_REACTION
         } else if is_simple && (last[0] == "exec" || !is_dash) {
             self.infer_sigterm_reaction(last)
         } else if self.is_pid_1 && !mentions("exec") {
@@ -181,7 +183,7 @@ impl ContainerProcess<'_> {
                 "a shell without `exec` stays PID 1 and does not pass the stop signal on",
             )
         } else {
-            DEFAULT_REACTION
+            DEFAULT_SIGTERM_REACTION
         }
     }
 }

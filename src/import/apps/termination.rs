@@ -12,26 +12,26 @@ use crate::import::tables::{Origin, toml_seconds};
 use crate::import::tree::YamlRef;
 
 /// The first minor version that enables the `sleep` action by default. Source: KEP-3960.
-pub(in crate::import) const SLEEP_ACTION_MINOR: u16 = 30;
+pub(in crate::import) const SLEEP_ACTION_SINCE_K8S_MINOR: u16 = 30;
 /// The default terminationGracePeriodSeconds. Source: kubernetes/api `core/v1/types.go`.
 pub(in crate::import) const DEFAULT_GRACE_SECONDS: u64 = 30;
 
 /// The inputs needed to decide whether a preStop hook works, and to report one that does not.
 pub(in crate::import) struct TerminationContext<'c, 'a> {
-    pub(in crate::import) lookup: &'c ObjectIndex<'a>,
+    pub(in crate::import) object_index: &'c ObjectIndex<'a>,
     pub(in crate::import) profiles: &'c Profiles,
     /// The Kubernetes version before the upgrade.
     pub(in crate::import) version: Version,
     /// Formats a location as `FILE:LINE`.
-    pub(in crate::import) place: &'c dyn Fn(YamlRef<'_>) -> String,
+    pub(in crate::import) format_location: &'c dyn Fn(YamlRef<'_>) -> String,
 }
 
 /// A container's preStop hook.
 #[derive(Clone, Copy)]
 struct PreStopHook<'a> {
-    hook: PreStopEffect,
+    effect: PreStopEffect,
     /// The hook in the manifest, or the Event that shows it failing.
-    at: YamlRef<'a>,
+    yaml: YamlRef<'a>,
 }
 
 /// Sets each workload's `pre_stop`, `grace` and `on_sigterm` keys, after simulated clients have been added. Returns a
@@ -41,7 +41,7 @@ pub(in crate::import) fn add_termination_keys<'a>(
     services: &[Service<'a>],
     context: &TerminationContext<'_, 'a>,
 ) -> Vec<Message> {
-    let events = PreStopHookEvents::new(context.lookup);
+    let events = PreStopHookEvents::new(context.object_index);
     let mut ports: Vec<Vec<&str>> = vec![Vec::new(); apps.len()];
     for service in services {
         service.apps.iter().for_each(|index| ports[*index].extend(&service.client_ports));
@@ -51,18 +51,18 @@ pub(in crate::import) fn add_termination_keys<'a>(
         let servers = serving_containers(app, &ports);
         let hooks = servers.iter().map(|container| (*container, effective_pre_stop(app, *container, &events, context)));
         let delay = |(_, pre_stop): &(YamlRef<'_>, Option<PreStopHook<'_>>)| {
-            pre_stop.map_or(0, |it| it.hook.sigterm_delay_millis())
+            pre_stop.map_or(0, |it| it.effect.sigterm_delay_millis())
         };
         // Requests fail once the first server container stops. Without clients, only the slowest hook matters, because
         // it delays the pod's deletion.
         let decisive = if app.has_clients() { hooks.min_by_key(delay) } else { hooks.max_by_key(delay) };
-        let grace = app.pod.u64_at("terminationGracePeriodSeconds");
-        let is_hook_known = shutdown::add_shutdown_keys_from_profile(app, context.lookup, context.profiles);
+        let grace = app.pod_spec.u64_at("terminationGracePeriodSeconds");
+        let is_hook_known = shutdown::add_shutdown_keys_from_profile(app, context.object_index, context.profiles);
         if let Some((_, Some(pre_stop))) = decisive.filter(|_| !is_hook_known) {
             add_pre_stop_keys(app, pre_stop, grace);
             warnings.extend(ineffective_hook_warning(app, pre_stop, context));
         }
-        if let Some((count, at)) = grace.zip(app.pod.field("terminationGracePeriodSeconds")) {
+        if let Some((count, at)) = grace.zip(app.pod_spec.field("terminationGracePeriodSeconds")) {
             app.table.add_from_input("grace", toml_seconds(count), at.location());
         }
         if app.has_clients() && !app.table.has_key("on_sigterm") {
@@ -76,7 +76,7 @@ pub(in crate::import) fn add_termination_keys<'a>(
 /// containers. Native sidecars stop later, and a mesh proxy has its own `sidecar` key, so neither kind of container is
 /// returned.
 pub(in crate::import) fn serving_containers<'a>(app: &App<'a>, ports: &[&str]) -> Vec<YamlRef<'a>> {
-    let mut containers: Vec<YamlRef<'a>> = app.pod.items_at("containers").collect();
+    let mut containers: Vec<YamlRef<'a>> = app.pod_spec.items_at("containers").collect();
     if !containers.iter().all(mesh::is_mesh_proxy) {
         containers.retain(|container| !mesh::is_mesh_proxy(container));
     }
@@ -99,33 +99,42 @@ fn effective_pre_stop<'a>(
 ) -> Option<PreStopHook<'a>> {
     let at = container.get("lifecycle.preStop")?;
     // The API server stores the `sleep` action only if its feature gate is enabled.
-    let supports_sleep = context.version.at_least(1, SLEEP_ACTION_MINOR) || app.object.at.get("metadata.uid").is_some();
-    let no_delay = |reason, at| PreStopHook { hook: PreStopEffect::NoDelay { reason }, at };
+    let supports_sleep =
+        context.version.at_least(1, SLEEP_ACTION_SINCE_K8S_MINOR) || app.object.yaml.get("metadata.uid").is_some();
+    let no_delay = |reason, at| PreStopHook { effect: PreStopEffect::NoDelay { reason }, yaml: at };
     Some(match analyze_pre_stop_hook(at) {
-        PreStopEffect::Sleeps { native: true, .. } if !supports_sleep => {
+        PreStopEffect::Sleeps { is_sleep_action: true, .. } if !supports_sleep => {
             no_delay("uses the `sleep` action, which needs Kubernetes 1.30 or later", at)
         }
         PreStopEffect::Sleeps { .. } | PreStopEffect::Estimated { .. }
-            if hook_needs_shell_image_lacks(container, at) =>
+            if hook_needs_missing_shell_or_sleep(container, at) =>
         {
             no_delay("runs a shell or `sleep`, which a distroless image does not contain", at)
         }
-        hook @ (PreStopEffect::Sleeps { native: true, .. } | PreStopEffect::NoDelay { .. }) => PreStopHook { hook, at },
-        hook @ (PreStopEffect::Sleeps { native: false, .. } | PreStopEffect::Estimated { .. }) => events
-            .latest_pre_stop_failure_event(app, container, context.lookup)
-            .map_or(PreStopHook { hook, at }, |event| no_delay("fails, according to a FailedPreStopHook event", event)),
+        hook @ (PreStopEffect::Sleeps { is_sleep_action: true, .. } | PreStopEffect::NoDelay { .. }) => {
+            PreStopHook { effect: hook, yaml: at }
+        }
+        hook @ (PreStopEffect::Sleeps { is_sleep_action: false, .. } | PreStopEffect::Estimated { .. }) => events
+            .latest_pre_stop_failure_event(app, container, context.object_index)
+            .map_or(PreStopHook { effect: hook, yaml: at }, |event| {
+                no_delay("fails, according to a FailedPreStopHook event", event)
+            }),
     })
 }
 
 /// Whether the hook runs a shell or `sleep` in a distroless image, which has neither except in its `debug` variant.
-fn hook_needs_shell_image_lacks(container: YamlRef<'_>, hook: YamlRef<'_>) -> bool {
+fn hook_needs_missing_shell_or_sleep(container: YamlRef<'_>, hook: YamlRef<'_>) -> bool {
     let image = container.text_at("image").unwrap_or_default();
     let program = hook.items_at("exec.command").next().and_then(YamlRef::text).and_then(|path| path.rsplit('/').next());
     image.contains("distroless") && !image.contains("debug") && matches!(program, Some("sh" | "bash" | "sleep"))
 }
 
 /// Sets `pre_stop` and `pre_stop_kind`. `grace_seconds` is the termination grace period in seconds.
-fn add_pre_stop_keys(app: &mut App<'_>, PreStopHook { hook, at }: PreStopHook<'_>, grace_seconds: Option<u64>) {
+fn add_pre_stop_keys(
+    app: &mut App<'_>,
+    PreStopHook { effect: hook, yaml: at }: PreStopHook<'_>,
+    grace_seconds: Option<u64>,
+) {
     if grace_seconds == Some(0) {
         let reason = "terminationGracePeriodSeconds is 0, so the hook has no time to run";
         return app.table.add_unsupported_field("lifecycle.preStop", reason, at.location());
@@ -134,14 +143,15 @@ fn add_pre_stop_keys(app: &mut App<'_>, PreStopHook { hook, at }: PreStopHook<'_
         PreStopEffect::Sleeps { .. } | PreStopEffect::NoDelay { .. } => {
             (hook.sigterm_delay_millis(), Origin::Taken(at.location()))
         }
-        // The hook was presumably written to fit into the grace period, so an estimate takes at most half of it.
+        // The preStop hook presumably fits into the grace period, so cap its estimated duration at half the grace
+        // period.
         PreStopEffect::Estimated { millis, reason } => {
             (grace_seconds.map_or(millis, |count| millis.min(count.saturating_mul(500))), Origin::assumed(reason))
         }
     };
     let value = if millis.is_multiple_of(1000) { toml_seconds(millis / 1000) } else { format!("\"{millis}ms\"") };
     app.table.add_line("pre_stop", value, origin);
-    if matches!(hook, PreStopEffect::Sleeps { native: true, .. }) {
+    if matches!(hook, PreStopEffect::Sleeps { is_sleep_action: true, .. }) {
         app.table.add_from_input("pre_stop_kind", "\"sleep\"", at.location());
     }
 }
@@ -151,14 +161,14 @@ fn ineffective_hook_warning(
     pre_stop: PreStopHook<'_>,
     context: &TerminationContext<'_, '_>,
 ) -> Option<Message> {
-    let PreStopEffect::NoDelay { reason } = pre_stop.hook else { return None };
+    let PreStopEffect::NoDelay { reason } = pre_stop.effect else { return None };
     let object = &app.object;
     let text = format!(
         "the preStop hook of {} {}/{} does not keep the pod serving: it {reason}",
-        object.word, object.namespace, object.name
+        object.kind_name, object.namespace, object.name
     );
     let help = "sleep first: use `sleep: {seconds: 10}` on Kubernetes 1.30 or later, or `exec: {command: [sleep, \
         \"10\"]}` if the image contains `sleep`";
     let is_harmful = app.has_clients() && !app.table.has_key("lameduck");
-    is_harmful.then(|| Message::warning(code::DOUBTFUL, (context.place)(pre_stop.at), text).with_help(help))
+    is_harmful.then(|| Message::warning(code::DOUBTFUL, (context.format_location)(pre_stop.yaml), text).with_help(help))
 }

@@ -18,7 +18,7 @@ const NODE_LOCAL_PROVISIONERS: [&str; 7] =
 const SHARED_FS_PROVISIONERS: [&str; 8] =
     ["efs.csi", "efs-", "filestore", "azure-file", "azurefile", "file.csi.azure", "nfs", "cephfs"];
 /// In-tree volume sources that are zonal even without a node affinity.
-const CLOUD_DISKS: [&str; 3] = ["awsElasticBlockStore", "gcePersistentDisk", "azureDisk"];
+const ZONAL_DISK_VOLUME_SOURCES: [&str; 3] = ["awsElasticBlockStore", "gcePersistentDisk", "azureDisk"];
 
 /// Where a claim's pod can run, from the least to the most restrictive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,36 +26,36 @@ enum VolumePlacement {
     /// The pod can run on any node, without waiting for the volume to detach.
     Anywhere,
     /// The pod can run on any node, once the volume is detached from the previous node.
-    AnyZone,
-    Zone,
-    Node,
+    AnywhereAfterDetach,
+    SameZone,
+    SameNode,
 }
 
 /// Sets the workload's `volume` and `local_data` scenario keys from its pod's volumes.
 pub(in crate::import) fn add_volume_keys(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
-    if app.shape == WorkloadKind::DaemonSet {
+    if app.workload_kind == WorkloadKind::DaemonSet {
         return;
     }
     if let Some(Sourced { value, origin }) =
         placements_of_claims(app, lookup).into_iter().max_by_key(|binding| binding.value)
     {
         let volume = match value {
-            VolumePlacement::Node => "{ binds = \"node\" }",
-            VolumePlacement::Zone => "{}",
-            VolumePlacement::AnyZone if all_nodes_in_one_zone(lookup) => "{}",
-            VolumePlacement::AnyZone => {
+            VolumePlacement::SameNode => "{ binds = \"node\" }",
+            VolumePlacement::SameZone => "{}",
+            VolumePlacement::AnywhereAfterDetach if all_nodes_in_one_zone(lookup) => "{}",
+            VolumePlacement::AnywhereAfterDetach => {
                 let reason = "the time to detach and attach a volume that is not tied to a zone is not simulated";
-                app.table.add_unsupported_field("PersistentVolume", reason, app.object.at.location());
+                app.table.add_unsupported_field("PersistentVolume", reason, app.object.yaml.location());
                 "\"none\""
             }
             VolumePlacement::Anywhere => "\"none\"",
         };
         app.table.add_line("volume", volume, origin);
     }
-    if let Some(at) = app.pod.items_at("volumes").find(|volume| volume.node.child("emptyDir").is_some()) {
+    if let Some(at) = app.pod_spec.items_at("volumes").find(|volume| volume.node.child("emptyDir").is_some()) {
         app.table.add_from_input("local_data", true, at.location());
     }
-    if let Some(at) = app.pod.items_at("volumes").find(|volume| volume.field("hostPath").is_some()) {
+    if let Some(at) = app.pod_spec.items_at("volumes").find(|volume| volume.field("hostPath").is_some()) {
         app.table.add_unsupported_field(
             "hostPath",
             "data in a hostPath volume stays on the old node when the pod is rescheduled",
@@ -68,17 +68,19 @@ pub(in crate::import) fn add_volume_keys(app: &mut App<'_>, lookup: &ObjectIndex
 fn placements_of_claims(app: &App<'_>, lookup: &ObjectIndex<'_>) -> Vec<Sourced<VolumePlacement>> {
     let claim = |name: &str| lookup.get("PersistentVolumeClaim", app.object.namespace, name);
     let mut found = Vec::new();
-    for template in app.object.at.items_at("spec.volumeClaimTemplates") {
+    for template in app.object.yaml.items_at("spec.volumeClaimTemplates") {
         // The claims that a live StatefulSet has created show their actual volumes.
         let prefix = format!("{}-{}", template.text_at("metadata.name").unwrap_or_default(), app.object.name);
         let created = (0..app.replicas.value).map_while(|ordinal| claim(&format!("{prefix}-{ordinal}")));
-        let strictest = created.map(|claim| placement_of_claim(claim.at, lookup)).max_by_key(|binding| binding.value);
+        let strictest = created.map(|claim| placement_of_claim(claim.yaml, lookup)).max_by_key(|binding| binding.value);
         found.push(strictest.unwrap_or_else(|| placement_of_claim(template, lookup)));
     }
-    for name in app.pod.items_at("volumes").filter_map(|volume| volume.text_at("persistentVolumeClaim.claimName")) {
-        let missing =
-            || Sourced::assumed(VolumePlacement::Zone, "zonal disk (the PersistentVolumeClaim is not in the input)");
-        found.push(claim(name).map_or_else(missing, |claim| placement_of_claim(claim.at, lookup)));
+    for name in app.pod_spec.items_at("volumes").filter_map(|volume| volume.text_at("persistentVolumeClaim.claimName"))
+    {
+        let missing = || {
+            Sourced::assumed(VolumePlacement::SameZone, "zonal disk (the PersistentVolumeClaim is not in the input)")
+        };
+        found.push(claim(name).map_or_else(missing, |claim| placement_of_claim(claim.yaml, lookup)));
     }
     found
 }
@@ -89,20 +91,20 @@ fn placement_of_claim(claim: YamlRef<'_>, lookup: &ObjectIndex<'_>) -> Sourced<V
     if let Some(volume) =
         claim.text_at("spec.volumeName").and_then(|name| lookup.get_cluster_scoped("PersistentVolume", name))
     {
-        return Sourced::from_input(placement_of_bound_volume(&volume, is_shared), volume.at.location());
+        return Sourced::from_input(placement_of_bound_volume(&volume, is_shared), volume.yaml.location());
     }
     let (name, class) = storage_class_of(claim, lookup);
-    let provisioner = class.and_then(|class| class.at.field("provisioner"));
+    let provisioner = class.and_then(|class| class.yaml.field("provisioner"));
     let text = provisioner.and_then(YamlRef::text).or(name).unwrap_or_default();
     let binding = match text {
-        _ if contains_any(text, &NODE_LOCAL_PROVISIONERS) => VolumePlacement::Node,
+        _ if contains_any(text, &NODE_LOCAL_PROVISIONERS) => VolumePlacement::SameNode,
         _ if is_shared => return Sourced::from_input(VolumePlacement::Anywhere, claim.location()),
         _ if contains_any(text, &SHARED_FS_PROVISIONERS) => VolumePlacement::Anywhere,
-        _ => VolumePlacement::Zone,
+        _ => VolumePlacement::SameZone,
     };
     match provisioner {
         Some(at) => Sourced::from_input(binding, at.location()),
-        None if binding == VolumePlacement::Zone => Sourced::assumed(
+        None if binding == VolumePlacement::SameZone => Sourced::assumed(
             binding,
             "each pod has a zonal disk with default timings (the StorageClass is not in the input)",
         ),
@@ -127,21 +129,21 @@ pub(in crate::import) fn storage_class_of<'c, 'a>(
 /// Classifies a bound PersistentVolume. The scheduler follows its node affinity and zone labels, whatever its access
 /// mode.
 fn placement_of_bound_volume(volume: &Object<'_>, is_shared: bool) -> VolumePlacement {
-    let terms = volume.at.items_at("spec.nodeAffinity.required.nodeSelectorTerms");
+    let terms = volume.yaml.items_at("spec.nodeAffinity.required.nodeSelectorTerms");
     let rules = terms.flat_map(|term| term.items_at("matchExpressions").chain(term.items_at("matchFields")));
     let keys: Vec<&str> = rules.filter_map(|rule| rule.text_at("key")).collect();
-    let is_source = |source: &str| volume.at.field("spec").is_some_and(|spec| spec.field(source).is_some());
+    let is_source = |source: &str| volume.yaml.field("spec").is_some_and(|spec| spec.field(source).is_some());
     let is_attached = ["csi", "rbd", "iscsi", "fc"].into_iter().any(is_source)
-        && !contains_any(volume.at.text_at("spec.csi.driver").unwrap_or_default(), &SHARED_FS_PROVISIONERS);
+        && !contains_any(volume.yaml.text_at("spec.csi.driver").unwrap_or_default(), &SHARED_FS_PROVISIONERS);
     if is_source("local") || keys.iter().any(|key| !is_zone_label(key) && !key.ends_with("region")) {
-        VolumePlacement::Node
+        VolumePlacement::SameNode
     } else if keys.iter().any(|key| is_zone_label(key))
         || volume.labels().iter().any(|(key, _)| is_zone_label(key))
-        || CLOUD_DISKS.into_iter().any(is_source)
+        || ZONAL_DISK_VOLUME_SOURCES.into_iter().any(is_source)
     {
-        VolumePlacement::Zone
+        VolumePlacement::SameZone
     } else if is_attached && !is_shared {
-        VolumePlacement::AnyZone
+        VolumePlacement::AnywhereAfterDetach
     } else {
         VolumePlacement::Anywhere
     }

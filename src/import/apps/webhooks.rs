@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::App;
 use super::services::Service;
-use crate::base::CollectMap;
+use crate::base::CollectBTreeMap;
 use crate::import::kinds::Kind;
 use crate::import::naming::UniqueNameAllocator;
 use crate::import::objects::{Labels, Object};
@@ -35,13 +35,17 @@ pub(in crate::import) fn build_webhook_tables(
     unsupported: &mut Vec<UnsupportedField>,
 ) -> Vec<ScenarioTable> {
     let (mut tables, mut names) = (Vec::new(), UniqueNameAllocator::default());
-    for object in objects.iter().filter(|object| object.kind == Kind::Webhooks) {
-        let mutating = object.word.starts_with("Mutating");
-        for webhook in object.at.items_at("webhooks") {
+    for object in objects.iter().filter(|object| object.kind == Kind::WebhookConfig) {
+        let mutating = object.kind_name.starts_with("Mutating");
+        for webhook in object.yaml.items_at("webhooks") {
             let name = webhook.text_at("name").unwrap_or(object.name);
             let mut lose = |reason: &str| {
                 let reason = format!("`{name}`: {reason}");
-                unsupported.push(UnsupportedField { field: "webhook".to_owned(), reason, spot: webhook.location() });
+                unsupported.push(UnsupportedField {
+                    field: "webhook".to_owned(),
+                    reason,
+                    location: webhook.location(),
+                });
             };
             if webhook.items_at("rules").next().is_none() {
                 lose("the webhook's rules are added at run time; export the object from the live cluster");
@@ -74,10 +78,10 @@ pub(in crate::import) fn build_webhook_tables(
                 webhook.get("rules").map_or(webhook.location(), YamlRef::location),
             );
             if mutating {
-                table.add_from_input("type", "\"mutating\"", object.at.location());
+                table.add_from_input("type", "\"mutating\"", object.yaml.location());
             }
-            add_failure_policy_and_timeout(&mut table, webhook, object.api.ends_with("v1beta1"));
-            add_exempt_workloads(&mut table, webhook, apps, objects);
+            add_failure_policy_and_timeout(&mut table, webhook, object.api_version.ends_with("v1beta1"));
+            add_webhook_exempt_workloads(&mut table, webhook, apps, objects);
             tables.push(table);
         }
     }
@@ -152,7 +156,12 @@ fn matches_namespace(webhook: YamlRef<'_>, namespace: &str, namespaces: &BTreeMa
 }
 
 /// Sets `exempt` to the workloads that the webhook's namespace and object selectors exclude.
-fn add_exempt_workloads(table: &mut ScenarioTable, webhook: YamlRef<'_>, apps: &[App<'_>], objects: &[Object<'_>]) {
+fn add_webhook_exempt_workloads(
+    table: &mut ScenarioTable,
+    webhook: YamlRef<'_>,
+    apps: &[App<'_>],
+    objects: &[Object<'_>],
+) {
     let by_object = webhook.get("objectSelector").map(Selector::from_label_selector).unwrap_or_default();
     let namespaces = namespace_labels(objects);
     let asked =

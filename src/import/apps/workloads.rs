@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{App, WorkloadKind};
-use crate::base::ColdSort;
+use crate::base::DynSort;
 use crate::import::cluster::is_static_pod;
 use crate::import::kinds::Kind;
 use crate::import::message::{Message, code};
@@ -24,20 +24,20 @@ pub(in crate::import) fn find_workloads<'a>(
         match app_from_template(object, shape) {
             Ok(app) => apps.push(app),
             Err(why) => {
-                let text = format!("skipped {} `{}`: {why}", object.word, object.name);
-                messages.push(Message::warning(code::DOUBTFUL, format_location(object.at), text));
+                let text = format!("skipped {} `{}`: {why}", object.kind_name, object.name);
+                messages.push(Message::warning(code::DOUBTFUL, format_location(object.yaml), text));
             }
         }
     }
     let orphans = assign_pods_to_workloads(objects, &mut apps);
     apps.extend(orphans);
-    apps.cold_sort_by_key(|app| (app.object.namespace, app.object.name));
+    apps.dyn_sort_by_key(|app| (app.object.namespace, app.object.name));
     let mut names = UniqueNameAllocator::default();
     for app in &mut apps {
         let long = format!("{}-{}", app.object.namespace, app.object.name);
         app.name = names.allocate_first_unused(&[app.object.name, &long]);
         app.table = ScenarioTable::new(format!("[app.{}]", app.name));
-        let full = format!("{} {}/{}", app.object.word, app.object.namespace, app.object.name);
+        let full = format!("{} {}/{}", app.object.kind_name, app.object.namespace, app.object.name);
         app.table.object = Some(full);
     }
     (apps, messages)
@@ -52,22 +52,23 @@ fn kind_to_simulate(object: &Object<'_>, objects: &[Object<'_>]) -> Option<Workl
         Kind::StatefulSet => Some(WorkloadKind::StatefulSet),
         Kind::DaemonSet => Some(WorkloadKind::DaemonSet),
         // An inactive Job is assumed to finish before the upgrade, unless it is a manifest with a PodDisruptionBudget.
-        Kind::Job if object.at.u64_at("status.active").is_some_and(|active| active > 0) => Some(WorkloadKind::Job),
-        Kind::Job if object.at.get("metadata.uid").is_none() && has_pdb(object, objects) => Some(WorkloadKind::Job),
+        Kind::Job if object.yaml.u64_at("status.active").is_some_and(|active| active > 0) => Some(WorkloadKind::Job),
+        Kind::Job if object.yaml.get("metadata.uid").is_none() && has_pdb(object, objects) => Some(WorkloadKind::Job),
         _ => None,
     }
 }
 
 /// Whether a PodDisruptionBudget selects a workload's pods by their labels.
 fn has_pdb(workload: &Object<'_>, objects: &[Object<'_>]) -> bool {
-    let labels = labels_at(workload.at, "spec.template.metadata.labels");
-    let budgets = objects.iter().filter(|object| object.kind == Kind::Budget && object.namespace == workload.namespace);
-    let mut selectors = budgets.filter_map(|budget| budget.at.get("spec.selector")).map(Selector::from_label_selector);
+    let labels = labels_at(workload.yaml, "spec.template.metadata.labels");
+    let budgets = objects.iter().filter(|object| object.kind == Kind::Pdb && object.namespace == workload.namespace);
+    let mut selectors =
+        budgets.filter_map(|budget| budget.yaml.get("spec.selector")).map(Selector::from_label_selector);
     selectors.any(|selector| !selector.is_empty() && selector.fits(&labels))
 }
 
 fn app_from_template<'a>(object: &Object<'a>, workload_kind: WorkloadKind) -> Result<App<'a>, &'static str> {
-    let template = object.at.get("spec.template");
+    let template = object.yaml.get("spec.template");
     let pod = template
         .and_then(|template| template.field("spec"))
         .ok_or("it has no pod template and may be a Kustomize patch")?;
@@ -78,11 +79,11 @@ fn app_from_template<'a>(object: &Object<'a>, workload_kind: WorkloadKind) -> Re
     Ok(App {
         name: String::new(),
         object: *object,
-        shape: workload_kind,
-        pod,
+        workload_kind,
+        pod_spec: pod,
         labels,
         replicas: declared_replicas(object, workload_kind),
-        budget: None,
+        pdb: None,
         pods: Vec::new(),
         table: ScenarioTable::default(),
     })
@@ -90,8 +91,8 @@ fn app_from_template<'a>(object: &Object<'a>, workload_kind: WorkloadKind) -> Re
 
 fn declared_replicas(object: &Object<'_>, workload_kind: WorkloadKind) -> Sourced<u32> {
     let path = if workload_kind == WorkloadKind::Job { "spec.parallelism" } else { "spec.replicas" };
-    let Some(given) = object.at.get(path) else {
-        return Sourced::from_input(1, object.at.get("spec").unwrap_or(object.at).location());
+    let Some(given) = object.yaml.get(path) else {
+        return Sourced::from_input(1, object.yaml.get("spec").unwrap_or(object.yaml).location());
     };
     let Some(count) = given.as_int().and_then(|count| u32::try_from(count).ok()) else {
         return Sourced::assumed(1, format!("`{path}` is not a number; it may be an unsubstituted variable"));
@@ -101,13 +102,13 @@ fn declared_replicas(object: &Object<'_>, workload_kind: WorkloadKind) -> Source
 
 /// The selector of a workload. Before apps/v1 it could be a plain map of labels, or default to the template's.
 fn workload_selector(app: &App<'_>) -> Selector {
-    let given = app.object.at.get("spec.selector").filter(|at| at.map_entries().next().is_some());
+    let given = app.object.yaml.get("spec.selector").filter(|at| at.map_entries().next().is_some());
     match given {
         Some(at) if at.field("matchLabels").is_none() && at.field("matchExpressions").is_none() => {
             Selector::from_label_map(Some(at))
         }
         Some(at) => Selector::from_label_selector(at),
-        None => Selector::from_label_map(app.object.at.get("spec.template.metadata.labels")),
+        None => Selector::from_label_map(app.object.yaml.get("spec.template.metadata.labels")),
     }
 }
 
@@ -118,7 +119,7 @@ fn assign_pods_to_workloads<'a>(objects: &[Object<'a>], apps: &mut [App<'a>]) ->
     let mut by_name: BTreeMap<(&str, &str, &str), usize> = BTreeMap::new();
     for (index, app) in apps.iter().enumerate() {
         selectors.entry(app.object.namespace).or_default().push((index, workload_selector(app)));
-        by_name.insert((app.object.namespace, app.object.word, app.object.name), index);
+        by_name.insert((app.object.namespace, app.object.kind_name, app.object.name), index);
     }
     let mut groups: BTreeMap<(&str, &str, &str), Vec<&Object<'a>>> = BTreeMap::new();
     for pod in objects.iter().filter(|object| object.kind == Kind::Pod && !is_static_pod(object)) {
@@ -145,14 +146,14 @@ fn assign_pods_to_workloads<'a>(objects: &[Object<'a>], apps: &mut [App<'a>]) ->
 
 /// Whether a pod has finished or is terminating.
 pub(in crate::import) fn is_finished_or_terminating(pod: &Object<'_>) -> bool {
-    let is_finished = matches!(pod.at.text_at("status.phase"), Some("Succeeded" | "Failed"));
-    is_finished || pod.at.get("metadata.deletionTimestamp").is_some()
+    let is_finished = matches!(pod.yaml.text_at("status.phase"), Some("Succeeded" | "Failed"));
+    is_finished || pod.yaml.get("metadata.deletionTimestamp").is_some()
 }
 
 /// Whether the pod is a Helm test or hook manifest. Helm runs such pods to completion, so none exists during an
 /// upgrade.
 fn is_helm_hook(pod: &Object<'_>) -> bool {
-    pod.annotation("helm.sh/hook").is_some() && pod.at.get("status.phase").is_none()
+    pod.annotation("helm.sh/hook").is_some() && pod.yaml.get("status.phase").is_none()
 }
 
 fn app_from_pods<'a>(owner_kind: &'a str, name: &'a str, pods: &[&Object<'a>]) -> Option<App<'a>> {
@@ -172,17 +173,17 @@ fn app_from_pods<'a>(owner_kind: &'a str, name: &'a str, pods: &[&Object<'a>]) -
     };
     let count = pods.len() as u32;
     let word = if owner_kind.is_empty() { "Pod" } else { owner_kind };
-    let object = Object { name, word, ..first };
-    let pod = first.at.field("spec")?;
-    let replicas = Sourced::from_input(count, first.at.location());
+    let object = Object { name, kind_name: word, ..first };
+    let pod = first.yaml.field("spec")?;
+    let replicas = Sourced::from_input(count, first.yaml.location());
     Some(App {
         name: String::new(),
         object,
-        shape,
-        pod,
+        workload_kind: shape,
+        pod_spec: pod,
         labels: first.labels(),
         replicas,
-        budget: None,
+        pdb: None,
         pods: pods.iter().map(|pod| **pod).collect(),
         table: ScenarioTable::default(),
     })

@@ -11,20 +11,20 @@ use crate::import::tree::YamlRef;
 pub(super) fn add_cluster_autoscaler(cluster: &mut Cluster, objects: &[Object<'_>]) {
     let is_it = |object: &&Object<'_>| object.kind == Kind::Deployment && object.name.contains("cluster-autoscaler");
     if let Some(object) = objects.iter().find(is_it) {
-        for container in object.at.items_at("spec.template.spec.containers") {
+        for container in object.yaml.items_at("spec.template.spec.containers") {
             container
                 .items_at("command")
                 .chain(container.items_at("args"))
                 .for_each(|word| apply_autoscaler_nodes_flag(cluster, word));
         }
-        if cluster.actors.is_empty() {
+        if cluster.actor_tables.is_empty() {
             let mut actor = ScenarioTable::new("[[actor]]");
-            actor.add_from_input("name", "\"cluster-autoscaler\"", object.at.location());
-            cluster.actors.push(actor);
+            actor.add_from_input("name", "\"cluster-autoscaler\"", object.yaml.location());
+            cluster.actor_tables.push(actor);
         }
     }
-    let scales = cluster.pools.iter().any(|pool| pool.range.is_some());
-    cluster.actors.retain(|actor| scales || !actor.rows.iter().any(|row| row.value == "\"cluster-autoscaler\""));
+    let scales = cluster.pools.iter().any(|pool| pool.autoscaling_range.is_some());
+    cluster.actor_tables.retain(|actor| scales || !actor.lines.iter().any(|row| row.value == "\"cluster-autoscaler\""));
 }
 
 fn apply_autoscaler_nodes_flag(cluster: &mut Cluster, argument: YamlRef<'_>) {
@@ -36,6 +36,6 @@ fn apply_autoscaler_nodes_flag(cluster: &mut Cluster, argument: YamlRef<'_>) {
     let alone = cluster.pools.len() == 1;
     let pool = cluster.pools.iter_mut().find(|pool| alone || group.contains(&pool.name));
     if let Some(pool) = pool.filter(|_| least < most) {
-        pool.range = Some((least.max(1), most, argument.location()));
+        pool.autoscaling_range = Some((least.max(1), most, argument.location()));
     }
 }

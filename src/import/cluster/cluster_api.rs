@@ -13,16 +13,16 @@ use crate::import::versions::parse_version_and_has_patch;
 pub(super) fn read_capi_cluster(objects: &[Object<'_>]) -> Cluster {
     let of = |kind: Kind| objects.iter().filter(move |object| object.kind == kind);
     let mut cluster = Cluster::default();
-    let definition = of(Kind::ClusterApi).next();
+    let definition = of(Kind::CapiCluster).next();
     let mut names = UniqueNameAllocator::with_reserved(super::nodes::RESERVED_POOL_NAMES);
     let mut rows: Vec<TomlLine> = Vec::new();
     if let Some(object) = definition {
-        let at = object.at;
+        let at = object.yaml;
         cluster.name =
             Some(Sourced::from_input(object.name.to_owned(), at.get("metadata.name").unwrap_or(at).location()));
         if let Some(topology) = at.get("spec.topology") {
             record_lowest_version(&mut cluster, topology.field("version"));
-            cluster.masters = read_control_plane_nodes(topology.get("controlPlane"));
+            cluster.control_plane = read_control_plane_nodes(topology.get("controlPlane"));
             let groups =
                 topology.items_at("workers.machineDeployments").chain(topology.items_at("workers.machinePools"));
             for group in groups {
@@ -30,32 +30,32 @@ pub(super) fn read_capi_cluster(objects: &[Object<'_>]) -> Cluster {
             }
         }
     }
-    for plane in of(Kind::ControlPlane) {
-        record_lowest_version(&mut cluster, plane.at.get("spec.version"));
+    for plane in of(Kind::CapiControlPlane) {
+        record_lowest_version(&mut cluster, plane.yaml.get("spec.version"));
         // Managed control planes (EKS, GKE, AKS) have no `replicas`; KubeadmControlPlane and similar kinds do.
-        cluster.masters = cluster.masters.or(read_control_plane_nodes(plane.at.get("spec")));
-        let config = plane.at.get("spec.kubeadmConfigSpec.clusterConfiguration");
+        cluster.control_plane = cluster.control_plane.or(read_control_plane_nodes(plane.yaml.get("spec")));
+        let config = plane.yaml.get("spec.kubeadmConfigSpec.clusterConfiguration");
         for component in ["controllerManager", "apiServer"] {
             config.into_iter().for_each(|config| flags::read_extra_args(&mut cluster, config, component));
         }
         let surge = ["spec.rollout.strategy.rollingUpdate.maxSurge", "spec.rolloutStrategy.rollingUpdate.maxSurge"];
-        let given = surge.iter().find_map(|path| plane.at.get(path)).filter(|_| rows.is_empty());
+        let given = surge.iter().find_map(|path| plane.yaml.get(path)).filter(|_| rows.is_empty());
         rows.extend(given.and_then(|at| {
             let (key, origin) = ("control_plane_max_surge".to_owned(), Origin::Taken(at.location()));
             Some(TomlLine { key, value: toml_int_or_percent(at)?, origin })
         }));
     }
-    for group in of(Kind::Machines) {
-        record_lowest_version(&mut cluster, group.at.get("spec.template.spec.version"));
-        let mut pool = read_node_pool(group.at.get("spec").unwrap_or(group.at), group.name, &mut names);
+    for group in of(Kind::CapiMachineGroup) {
+        record_lowest_version(&mut cluster, group.yaml.get("spec.template.spec.version"));
+        let mut pool = read_node_pool(group.yaml.get("spec").unwrap_or(group.yaml), group.name, &mut names);
         read_instance_type(&mut pool, group, objects);
         cluster.pools.push(pool);
     }
     if of(Kind::MachineHealthCheck).next().is_some() {
-        cluster.actors.push(machine_health_check_table(objects));
+        cluster.actor_tables.push(machine_health_check_table(objects));
     }
     if definition.is_some() || !cluster.pools.is_empty() {
-        cluster.strategy = Some(UpgradeTool { rows, ..cluster_api_strategy() });
+        cluster.strategy = Some(UpgradeTool { setting_lines: rows, ..cluster_api_strategy() });
     }
     cluster
 }
@@ -69,7 +69,7 @@ fn cluster_api_strategy() -> UpgradeTool {
 fn record_lowest_version(cluster: &mut Cluster, version_field: Option<YamlRef<'_>>) {
     let Some(version_field) = version_field else { return };
     let Some((found, _)) = version_field.text().and_then(parse_version_and_has_patch) else {
-        return cluster.lost.push(unsubstituted_variable_report("version", version_field.location()));
+        return cluster.unsupported_fields.push(unsubstituted_variable_report("version", version_field.location()));
     };
     if cluster.version.as_ref().is_none_or(|known| found < known.value) {
         cluster.version = Some(Sourced::from_input(found, version_field.location()));
@@ -80,7 +80,7 @@ fn record_lowest_version(cluster: &mut Cluster, version_field: Option<YamlRef<'_
 fn unsubstituted_variable_report(field: &str, location: Location) -> UnsupportedField {
     let reason =
         "the value looks like an unsubstituted variable; run `clusterctl generate` or `envsubst` first".to_owned();
-    UnsupportedField { field: field.to_owned(), reason, spot: location }
+    UnsupportedField { field: field.to_owned(), reason, location }
 }
 
 fn read_control_plane_nodes(yaml: Option<YamlRef<'_>>) -> Option<ControlPlaneNodes> {
@@ -88,8 +88,8 @@ fn read_control_plane_nodes(yaml: Option<YamlRef<'_>>) -> Option<ControlPlaneNod
     let count = replicas.as_int().and_then(|count| u32::try_from(count).ok())?;
     Some(ControlPlaneNodes {
         count: Sourced::from_input(count.clamp(1, 9), replicas.location()),
-        zones: None,
-        schedulable: None,
+        zone_count: None,
+        allocatable: None,
     })
 }
 
@@ -100,13 +100,13 @@ fn read_node_pool(pool_spec: YamlRef<'_>, name: &str, names: &mut UniqueNameAllo
     pool.count = Some(match pool_spec.field("replicas").map(|given| (given.as_int(), given.location())) {
         Some((Some(count), spot)) => Sourced::from_input(count.clamp(1, 100_000) as u32, spot),
         Some((None, spot)) => {
-            pool.lost.push(unsubstituted_variable_report("replicas", spot));
+            pool.unsupported_fields.push(unsubstituted_variable_report("replicas", spot));
             Sourced::assumed(1, "`replicas` is an unsubstituted variable")
         }
         None => Sourced::assumed(1, "Cluster API defaults to 1 replica"),
     });
     let domains = pool_spec.items_at("failureDomains").count().max(1) as u32;
-    pool.zones = pool_spec
+    pool.zone_count = pool_spec
         .field("failureDomains")
         .or(pool_spec.get("template.spec.failureDomain"))
         .map(|pool_spec| Sourced::from_input(domains, pool_spec.location()));
@@ -126,11 +126,11 @@ fn read_node_pool(pool_spec: YamlRef<'_>, name: &str, names: &mut UniqueNameAllo
 
 /// Sets the node pool's size from the instance type in the infrastructure template that `group` refers to.
 fn read_instance_type(pool: &mut NodePool, group: &Object<'_>, objects: &[Object<'_>]) {
-    let reference = group.at.get("spec.template.spec.infrastructureRef");
+    let reference = group.yaml.get("spec.template.spec.infrastructureRef");
     let named = |template: &&Object<'_>| {
         template.kind == Kind::MachineTemplate
             && reference.is_some_and(|at| {
-                at.text_at("name") == Some(template.name) && at.text_at("kind") == Some(template.word)
+                at.text_at("name") == Some(template.name) && at.text_at("kind") == Some(template.kind_name)
             })
     };
     let Some(template) = objects.iter().find(named) else { return };
@@ -142,7 +142,7 @@ fn read_instance_type(pool: &mut NodePool, group: &Object<'_>, objects: &[Object
         "spec.template.vmSize",
         "spec.instanceType",
     ];
-    pool.set_instance_type(INSTANCE_TYPE_PATHS.iter().find_map(|path| template.at.get(path)));
+    pool.set_instance_type(INSTANCE_TYPE_PATHS.iter().find_map(|path| template.yaml.get(path)));
 }
 
 /// Reads rolling update settings from a MachineDeployment's `spec` or a topology entry, in v1beta2 or v1beta1.
@@ -159,10 +159,10 @@ fn read_rolling_update(pool: &mut NodePool, yaml: YamlRef<'_>) {
         strategy.and_then(|strategy| strategy.field("type")).filter(|yaml| yaml.text() == Some("OnDelete"))
     {
         let reason = "with OnDelete you choose the order and pace, but a rolling update is simulated".to_owned();
-        pool.lost.push(UnsupportedField {
+        pool.unsupported_fields.push(UnsupportedField {
             field: "rolling update type OnDelete".to_owned(),
             reason,
-            spot: kind.location(),
+            location: kind.location(),
         });
     }
 }
@@ -170,7 +170,7 @@ fn read_rolling_update(pool: &mut NodePool, yaml: YamlRef<'_>) {
 fn machine_health_check_table(objects: &[Object<'_>]) -> ScenarioTable {
     let mut actor = ScenarioTable::new("[[actor]]");
     if let Some(check) = objects.iter().find(|object| object.kind == Kind::MachineHealthCheck) {
-        actor.add_from_input("name", "\"machine-health-check\"", check.at.location());
+        actor.add_from_input("name", "\"machine-health-check\"", check.yaml.location());
     }
     actor
 }

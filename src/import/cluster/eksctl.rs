@@ -1,7 +1,7 @@
 //! Reads an eksctl ClusterConfig and its node groups. Source: eksctl `pkg/apis/eksctl.io/v1alpha5/types.go`,
 //! `defaults.go`.
 
-use super::upgrade_tools::{self, EKS_AUTO_MODE};
+use super::upgrade_tools::{self, EKS_AUTO_STRATEGY_NAME};
 use super::{Cluster, NodePool, Taint, UpgradeTool, to_owned_pairs, toml_int_or_percent};
 use crate::import::kinds::Kind;
 use crate::import::naming::UniqueNameAllocator;
@@ -13,7 +13,7 @@ use crate::import::versions::parse_version_and_has_patch;
 pub(super) fn read_eksctl_cluster(objects: &[Object<'_>]) -> Cluster {
     let mut cluster = Cluster::default();
     let Some(object) = objects.iter().find(|object| object.kind == Kind::Eksctl) else { return cluster };
-    let at = object.at;
+    let at = object.yaml;
     if let Some(name) = at.get("metadata.name") {
         cluster.name = Some(Sourced::from_input(object.name.to_owned(), name.location()));
     }
@@ -34,15 +34,15 @@ pub(super) fn read_eksctl_cluster(objects: &[Object<'_>]) -> Cluster {
         ("autoModeConfig", "nodes that EKS Auto Mode provisions are not included in the scenario"),
     ] {
         if let Some(given) = at.get(field).filter(|_| !(is_auto && field == "autoModeConfig")) {
-            cluster.lost.push(UnsupportedField {
+            cluster.unsupported_fields.push(UnsupportedField {
                 field: field.to_owned(),
                 reason: reason.to_owned(),
-                spot: given.location(),
+                location: given.location(),
             });
         }
     }
     let without_groups = || match is_auto {
-        true => UpgradeTool::assumed(EKS_AUTO_MODE, "the ClusterConfig enables Auto Mode"),
+        true => UpgradeTool::assumed(EKS_AUTO_STRATEGY_NAME, "the ClusterConfig enables Auto Mode"),
         false => UpgradeTool::assumed("eks-managed", "the input contains an eksctl ClusterConfig"),
     };
     cluster.strategy = Some(upgrade_tools::strategy_of_largest_pool(&cluster.pools).unwrap_or_else(without_groups));
@@ -88,10 +88,10 @@ fn read_node_group(
         NodePool::from_definition(node_group.text_at("name").unwrap_or("workers"), node_group.location(), tool, names);
     if let Some(given) = find_spot_instances_field(node_group) {
         let reason = "Spot Instances can be interrupted at any time; to add such a fault, see `rollproof list faults`";
-        pool.lost.push(UnsupportedField {
+        pool.unsupported_fields.push(UnsupportedField {
             field: "spot".to_owned(),
             reason: reason.to_owned(),
-            spot: given.location(),
+            location: given.location(),
         });
     }
     let size = |key: &str| {
@@ -110,13 +110,14 @@ fn read_node_group(
     if let (Some((least, spot)), Some((most, _))) = (least, most)
         && least < most
     {
-        pool.range = Some((least.max(1), most, spot));
+        pool.autoscaling_range = Some((least.max(1), most, spot));
     }
     let zones = node_group
         .field("availabilityZones")
         .or(node_group.field("subnets"))
         .or(cluster_config.field("availabilityZones"));
-    pool.zones = zones.map(|zones| Sourced::from_input(zones.list_items().count().max(1) as u32, zones.location()));
+    pool.zone_count =
+        zones.map(|zones| Sourced::from_input(zones.list_items().count().max(1) as u32, zones.location()));
     let first =
         node_group.items_at("instancesDistribution.instanceTypes").chain(node_group.items_at("instanceTypes")).next();
     match node_group.field("instanceType").or(first) {
@@ -125,10 +126,10 @@ fn read_node_group(
             // Source: eksctl `defaults.go`, DefaultNodeType.
             let size = crate::import::instance_types::allocatable_of_instance_type("m5.large");
             pool.cpu = size.map(|size| {
-                Sourced::assumed(size.cpu, "eksctl's default instance type (m5.large), minus reserved resources")
+                Sourced::assumed(size.millicores, "eksctl's default instance type (m5.large), minus reserved resources")
             });
             pool.memory = size.map(|size| {
-                Sourced::assumed(size.memory, "eksctl's default instance type (m5.large), minus reserved resources")
+                Sourced::assumed(size.memory_mib, "eksctl's default instance type (m5.large), minus reserved resources")
             });
         }
     }

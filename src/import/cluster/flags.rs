@@ -54,7 +54,7 @@ fn record_rate_limit_flag(cluster: &mut Cluster, name: &str, value: &str, locati
         }
         None => {
             let reason = "only numbers of 1 or more are supported, so the default is simulated".to_owned();
-            cluster.lost.push(UnsupportedField { field: format!("--{name}"), reason, spot: location });
+            cluster.unsupported_fields.push(UnsupportedField { field: format!("--{name}"), reason, location });
         }
     }
 }

@@ -6,7 +6,7 @@ use super::static_pods::{api_server_nodes, has_api_server, is_static_pod, reques
 use super::{Cluster, ControlPlaneAllocatable, ControlPlaneNodes, LiveNode, NodePool, Taint, provider};
 use crate::config::taint::CONTROL_PLANE_TAINT_KEY;
 use crate::import::kinds::Kind;
-use crate::import::node_sizing::TYPICAL_NODE_SIZE;
+use crate::import::node_sizing::TYPICAL_NODE_MILLICORES_AND_MIB;
 use crate::import::objects::Object;
 use crate::import::tables::Sourced;
 use crate::import::tree::{Location, YamlRef};
@@ -18,22 +18,22 @@ const ASSUMED_CONTROL_PLANE_NODES: u32 = 3;
 /// The kubelet's default for `maxPods`.
 const DEFAULT_MAX_PODS: u32 = 110;
 /// A node's capacity is assumed to be this multiple of the busiest node's load, so that its size blocks no drain.
-const HEADROOM_FACTOR: u32 = 2;
+const NODE_CAPACITY_HEADROOM_FACTOR: u32 = 2;
 
 const NO_NODES_REASON: &str = "the input has no Nodes; sized for twice the pods of the busiest node";
 
 /// A node that is known only from the pods that run on it.
 struct InferredNode<'a> {
     name: &'a str,
-    spot: Location,
-    /// The millicores that the node's pods request. `memory` is the same in MiB.
-    cpu: u32,
-    memory: u32,
+    location: Location,
+    /// The total CPU that the node's pods request, in millicores.
+    requested_millicores: u32,
+    requested_mib: u32,
     pods: u32,
     /// Whether the node runs a pod that does not tolerate the control-plane taint.
-    is_untainted: bool,
+    runs_pod_without_toleration: bool,
     /// Whether the node runs a DaemonSet pod. If so, the input probably names every node.
-    has_daemon: bool,
+    runs_daemon_set_pod: bool,
 }
 
 /// Fills in the control plane and a node pool, unless Node objects or cluster definitions have done so.
@@ -47,7 +47,7 @@ pub(super) fn infer_nodes_from_pods(cluster: &mut Cluster, objects: &[Object<'_>
     if cluster.pools.is_empty() {
         cluster.pools.extend(infer_worker_pool(&workers));
     }
-    if cluster.masters.is_none() && has_api_server(objects) {
+    if cluster.control_plane.is_none() && has_api_server(objects) {
         infer_control_plane(cluster, &masters);
     }
 }
@@ -57,19 +57,27 @@ fn nodes_from_pods<'a>(objects: &[Object<'a>]) -> Vec<InferredNode<'a>> {
     let mut hosts: BTreeMap<&str, InferredNode<'a>> = BTreeMap::new();
     for pod in objects.iter().filter(|object| object.kind == Kind::Pod) {
         let is_static = is_static_pod(pod);
-        let is_live = is_static || matches!(pod.at.text_at("status.phase"), Some("Running" | "Pending"));
-        let name = pod.at.text_at("spec.nodeName").filter(|name| !name.is_empty() && !name.starts_with("fargate-"));
+        let is_live = is_static || matches!(pod.yaml.text_at("status.phase"), Some("Running" | "Pending"));
+        let name = pod.yaml.text_at("spec.nodeName").filter(|name| !name.is_empty() && !name.starts_with("fargate-"));
         let Some(name) = name.filter(|_| is_live) else { continue };
-        let spot = pod.at.get("spec.nodeName").unwrap_or(pod.at).location();
-        let empty = InferredNode { name, spot, cpu: 0, memory: 0, pods: 0, is_untainted: false, has_daemon: false };
+        let spot = pod.yaml.get("spec.nodeName").unwrap_or(pod.yaml).location();
+        let empty = InferredNode {
+            name,
+            location: spot,
+            requested_millicores: 0,
+            requested_mib: 0,
+            pods: 0,
+            runs_pod_without_toleration: false,
+            runs_daemon_set_pod: false,
+        };
         let (host, (cpu, memory)) = (hosts.entry(name).or_insert(empty), requested_millicores_and_mib(pod));
-        host.cpu = host.cpu.saturating_add(cpu);
-        host.memory = host.memory.saturating_add(memory);
+        host.requested_millicores = host.requested_millicores.saturating_add(cpu);
+        host.requested_mib = host.requested_mib.saturating_add(memory);
         host.pods += 1;
         let tolerates =
             |at: YamlRef<'_>| at.text_at("key").is_none_or(|key| key.starts_with("node-role.kubernetes.io/"));
-        host.is_untainted |= !is_static && !pod.at.items_at("spec.tolerations").any(tolerates);
-        host.has_daemon |= pod.owner_kind_and_name().is_some_and(|(kind, _)| kind == "DaemonSet");
+        host.runs_pod_without_toleration |= !is_static && !pod.yaml.items_at("spec.tolerations").any(tolerates);
+        host.runs_daemon_set_pod |= pod.owner_kind_and_name().is_some_and(|(kind, _)| kind == "DaemonSet");
     }
     hosts.into_values().collect()
 }
@@ -80,7 +88,7 @@ fn assumed_node_capacity(
     usage_of_node: fn(&InferredNode<'_>) -> u32,
     default_capacity: u32,
 ) -> Option<Sourced<u32>> {
-    let needed = hosts.iter().map(usage_of_node).max()?.saturating_mul(HEADROOM_FACTOR);
+    let needed = hosts.iter().map(usage_of_node).max()?.saturating_mul(NODE_CAPACITY_HEADROOM_FACTOR);
     (needed > default_capacity).then(|| Sourced::assumed(needed, NO_NODES_REASON))
 }
 
@@ -92,7 +100,7 @@ fn assumed_zone_count(hosts: &[InferredNode<'_>]) -> Sourced<u32> {
 fn to_live_nodes(hosts: &[InferredNode<'_>], taints: &[Taint]) -> Vec<LiveNode> {
     let node = |(index, host): (usize, &InferredNode<'_>)| LiveNode {
         name: host.name.to_owned(),
-        is_described: false,
+        has_node_object: false,
         zone: Some(format!("zone-{}", index % ASSUMED_ZONE_COUNT + 1)),
         labels: Vec::new(),
         taints: taints.to_vec(),
@@ -102,22 +110,22 @@ fn to_live_nodes(hosts: &[InferredNode<'_>], taints: &[Taint]) -> Vec<LiveNode> 
         version: None,
         cordoned: false,
         do_not_disrupt: false,
-        spot: host.spot,
+        location: host.location,
     };
     hosts.iter().enumerate().map(node).collect()
 }
 
 fn infer_worker_pool(hosts: &[InferredNode<'_>]) -> Option<NodePool> {
     let first = hosts.first()?;
-    let is_complete = hosts.iter().any(|host| host.has_daemon);
+    let is_complete = hosts.iter().any(|host| host.runs_daemon_set_pod);
     let reason = "the input has no Nodes; these are the nodes that its DaemonSet pods run on";
     Some(NodePool {
         count: is_complete.then(|| Sourced::assumed(hosts.len() as u32, reason)),
-        zones: Some(assumed_zone_count(hosts)),
-        cpu: assumed_node_capacity(hosts, |host| host.cpu, TYPICAL_NODE_SIZE.0),
-        memory: assumed_node_capacity(hosts, |host| host.memory, TYPICAL_NODE_SIZE.1),
+        zone_count: Some(assumed_zone_count(hosts)),
+        cpu: assumed_node_capacity(hosts, |host| host.requested_millicores, TYPICAL_NODE_MILLICORES_AND_MIB.0),
+        memory: assumed_node_capacity(hosts, |host| host.requested_mib, TYPICAL_NODE_MILLICORES_AND_MIB.1),
         max_pods: assumed_node_capacity(hosts, |host| host.pods, DEFAULT_MAX_PODS),
-        tool: provider::upgrade_tool_from_node_name(first.name),
+        upgrade_tool: provider::upgrade_tool_from_node_name(first.name),
         nodes: to_live_nodes(hosts, &[]),
         ..NodePool::new("workers", None)
     })
@@ -126,21 +134,22 @@ fn infer_worker_pool(hosts: &[InferredNode<'_>]) -> Option<NodePool> {
 fn infer_control_plane(cluster: &mut Cluster, hosts: &[InferredNode<'_>]) {
     let Some(first) = hosts.first() else {
         let count = Sourced::assumed(ASSUMED_CONTROL_PLANE_NODES, "the API server's static pod does not name its node");
-        cluster.masters = Some(ControlPlaneNodes { count, zones: None, schedulable: None });
+        cluster.control_plane = Some(ControlPlaneNodes { count, zone_count: None, allocatable: None });
         return;
     };
     let size = |used: fn(&InferredNode<'_>) -> u32, usual: u32| {
         assumed_node_capacity(hosts, used, usual)
             .unwrap_or_else(|| Sourced::assumed(usual, "node size not found in the input"))
     };
-    let runs_workloads = cluster.pools.is_empty() || hosts.iter().any(|host| host.is_untainted);
+    let runs_workloads = cluster.pools.is_empty() || hosts.iter().any(|host| host.runs_pod_without_toleration);
     let schedulable = runs_workloads.then(|| ControlPlaneAllocatable {
-        spot: first.spot,
-        cpu: size(|host| host.cpu, TYPICAL_NODE_SIZE.0),
-        memory: size(|host| host.memory, TYPICAL_NODE_SIZE.1),
+        location: first.location,
+        millicores: size(|host| host.requested_millicores, TYPICAL_NODE_MILLICORES_AND_MIB.0),
+        memory_mib: size(|host| host.requested_mib, TYPICAL_NODE_MILLICORES_AND_MIB.1),
     });
     let taint = (!runs_workloads).then(|| Taint::new(CONTROL_PLANE_TAINT_KEY, "NoSchedule"));
-    cluster.master_nodes = to_live_nodes(hosts, taint.as_slice());
-    let count = Sourced::from_input(hosts.len() as u32, first.spot);
-    cluster.masters = Some(ControlPlaneNodes { count, zones: Some(assumed_zone_count(hosts)), schedulable });
+    cluster.control_plane_nodes = to_live_nodes(hosts, taint.as_slice());
+    let count = Sourced::from_input(hosts.len() as u32, first.location);
+    cluster.control_plane =
+        Some(ControlPlaneNodes { count, zone_count: Some(assumed_zone_count(hosts)), allocatable: schedulable });
 }

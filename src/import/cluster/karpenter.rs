@@ -5,9 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use super::upgrade_tools::{EKS_AUTO_MODE, KARPENTER, toml_duration};
+use super::upgrade_tools::{EKS_AUTO_STRATEGY_NAME, KARPENTER_STRATEGY_NAME, toml_duration};
 use super::{Cluster, NodePool, Taint, UpgradeTool, karpenter_budgets, to_owned_pairs};
-use crate::base::CollectMap;
+use crate::base::CollectBTreeMap;
 use crate::import::kinds::Kind;
 use crate::import::naming::UniqueNameAllocator;
 use crate::import::objects::{Object, labels_at};
@@ -24,13 +24,13 @@ pub(super) fn add_karpenter_node_pools(cluster: &mut Cluster, objects: &[Object<
     let mut names = UniqueNameAllocator::with_reserved(
         &taken.chain(super::nodes::RESERVED_POOL_NAMES.iter().copied()).collect::<Vec<_>>(),
     );
-    for object in objects.iter().filter(|object| object.kind == Kind::NodePool) {
-        let at = object.at;
+    for object in objects.iter().filter(|object| object.kind == Kind::KarpenterNodePool) {
+        let at = object.yaml;
         let tool = match at.text_at("spec.template.spec.nodeClassRef.group") {
             Some("eks.amazonaws.com") => {
-                UpgradeTool::assumed(EKS_AUTO_MODE, "the NodePool has an EKS Auto Mode NodeClass")
+                UpgradeTool::assumed(EKS_AUTO_STRATEGY_NAME, "the NodePool has an EKS Auto Mode NodeClass")
             }
-            Some(_) | None => UpgradeTool::assumed(KARPENTER, "the input contains a Karpenter NodePool"),
+            Some(_) | None => UpgradeTool::assumed(KARPENTER_STRATEGY_NAME, "the input contains a Karpenter NodePool"),
         };
         let mut pool = NodePool::from_definition(object.name, at.location(), tool, &mut names);
         let mut all = to_owned_pairs(labels_at(at, "spec.template.metadata.labels").into_iter());
@@ -44,11 +44,14 @@ pub(super) fn add_karpenter_node_pools(cluster: &mut Cluster, objects: &[Object<
 /// Applies each NodePool's disruption settings to the node pools derived from it, which must already have their node
 /// counts. One NodePool can yield several pools, because live nodes are also grouped by the labels that pods select.
 pub(in crate::import) fn apply_node_pool_settings(pools: &mut [NodePool], objects: &[Object<'_>]) {
-    let definitions = objects.iter().filter(|object| object.kind == Kind::NodePool);
-    let definitions: BTreeMap<&str, YamlRef<'_>> = definitions.map(|object| (object.name, object.at)).collect_map();
+    let definitions = objects.iter().filter(|object| object.kind == Kind::KarpenterNodePool);
+    let definitions: BTreeMap<&str, YamlRef<'_>> = definitions.map(|object| (object.name, object.yaml)).collect_map();
     let mut by_name: BTreeMap<String, Vec<&mut NodePool>> = BTreeMap::new();
-    for pool in pools.iter_mut().filter(|pool| matches!(pool.upgrade_tool_name(), Some(KARPENTER | EKS_AUTO_MODE))) {
-        by_name.entry(pool.group.clone().unwrap_or_default()).or_default().push(pool);
+    for pool in pools
+        .iter_mut()
+        .filter(|pool| matches!(pool.upgrade_tool_name(), Some(KARPENTER_STRATEGY_NAME | EKS_AUTO_STRATEGY_NAME)))
+    {
+        by_name.entry(pool.node_group_name.clone().unwrap_or_default()).or_default().push(pool);
     }
     for (name, mut parts) in by_name {
         let definition = definitions.get(name.as_str()).copied();
@@ -58,12 +61,12 @@ pub(in crate::import) fn apply_node_pool_settings(pools: &mut [NodePool], object
             .and_then(|at| at.get("spec.limits"))
             .filter(|limits| limits_may_block_replacement(*limits, &parts));
         for pool in &mut parts {
-            pool.tool.iter_mut().for_each(|tool| tool.rows.clone_from(&budgets.rows));
+            pool.upgrade_tool.iter_mut().for_each(|tool| tool.setting_lines.clone_from(&budgets.lines));
             let grace = definition.and_then(|at| at.get("spec.template.spec.terminationGracePeriod"));
             pool.add_upgrade_tool_setting("termination_grace_period", grace, toml_duration);
         }
         let Some(first) = parts.first_mut() else { continue };
-        for lost in budgets.lost {
+        for lost in budgets.unsupported_fields {
             first.report_unsimulated_setting(
                 lost,
                 "check that the budget lets Karpenter replace nodes during the upgrade",
@@ -73,7 +76,7 @@ pub(in crate::import) fn apply_node_pool_settings(pools: &mut [NodePool], object
         match limits.map(|at| UnsupportedField {
             field: "spec.limits".to_owned(),
             reason: reason.to_owned(),
-            spot: at.location(),
+            location: at.location(),
         }) {
             // Without Node objects the pool's size is only a guess, so the NodePool's `limits` are listed as not
             // simulated but do not affect the verdict.
@@ -83,7 +86,7 @@ pub(in crate::import) fn apply_node_pool_settings(pools: &mut [NodePool], object
                     "raise the limits, or check that they leave room for replacement nodes",
                 );
             }
-            lost => first.lost.extend(lost),
+            lost => first.unsupported_fields.extend(lost),
         }
     }
 }

@@ -9,29 +9,29 @@ use crate::import::tables::{Origin, TomlLine, UnsupportedField, toml_string};
 use crate::import::tree::{Location, YamlRef};
 
 /// The default of a budget's `nodes`, and the budget of a NodePool that has none.
-const DEFAULT_NODE_BUDGET: IntOrPercent = IntOrPercent::Percent(10);
-const UNLIMITED: IntOrPercent = IntOrPercent::Percent(100);
-const DAY: Span = Span::mins(24 * 60);
+const DEFAULT_NODE_DISRUPTION_BUDGET: IntOrPercent = IntOrPercent::Percent(10);
+const UNLIMITED_DISRUPTION_BUDGET: IntOrPercent = IntOrPercent::Percent(100);
+const ONE_DAY: Span = Span::mins(24 * 60);
 
 /// The strategy settings for one NodePool, and the disruption budgets that they cannot express.
 #[derive(Default)]
 pub(super) struct DisruptionSettings {
-    pub(super) rows: Vec<TomlLine>,
-    pub(super) lost: Vec<UnsupportedField>,
+    pub(super) lines: Vec<TomlLine>,
+    pub(super) unsupported_fields: Vec<UnsupportedField>,
 }
 
 /// A NodePool disruption budget that is active for part of each day.
-struct ScheduledBudget {
+struct ScheduledDisruptionBudget {
     nodes: IntOrPercent,
     /// The start of the active window, as time since midnight.
-    starts: Span,
-    lasts: Span,
+    start_time_of_day: Span,
+    duration: Span,
     origin: Origin,
 }
 
-/// Reads a NodePool's disruption budgets. `node_count` is the NodePool's node count. If the NodePool
-/// `spans_several_pools` into several node pools, each may use the whole budget, because Karpenter could take all its
-/// nodes from one pool.
+/// Reads a Karpenter NodePool's disruption budgets. `node_count` is the NodePool's node count. If the NodePool is
+/// imported as several node pools (`spans_several_pools`), each may use the whole budget, because Karpenter could take
+/// all its nodes from one pool.
 pub(super) fn read_disruption_budgets(
     node_pool: Option<YamlRef<'_>>,
     node_count: u32,
@@ -41,13 +41,14 @@ pub(super) fn read_disruption_budgets(
     let (mut always, mut scheduled) = (Vec::new(), None);
     let given = node_pool.and_then(|at| at.get("spec.disruption.budgets"));
     for budget in given.into_iter().flat_map(YamlRef::list_items).filter(|budget| applies_to_drift(*budget)) {
-        let Some(nodes) = budget.field("nodes").map_or(Some(DEFAULT_NODE_BUDGET), parse_int_or_percent) else {
+        let Some(nodes) = budget.field("nodes").map_or(Some(DEFAULT_NODE_DISRUPTION_BUDGET), parse_int_or_percent)
+        else {
             found.report_ignored_budget("its `nodes` is not a count or a percentage", budget.location());
             continue;
         };
         match budget.field("schedule").map(|_| parse_daily_schedule(budget, nodes)) {
             None => always.push((nodes, Origin::Taken(budget.location()))),
-            Some(Some(daily)) if daily.lasts >= DAY => always.push((nodes, daily.origin)),
+            Some(Some(daily)) if daily.duration >= ONE_DAY => always.push((nodes, daily.origin)),
             Some(Some(daily)) if scheduled.is_none() => scheduled = Some(daily),
             Some(Some(_) | None) => found
                 .report_ignored_budget("only one schedule with a fixed time of day is supported", budget.location()),
@@ -55,11 +56,12 @@ pub(super) fn read_disruption_budgets(
     }
     let smallest = always.into_iter().min_by_key(|(nodes, _)| nodes.of_rounding_up(node_count));
     let (nodes, origin) = smallest.unwrap_or_else(|| match (node_pool, given) {
-        (_, Some(budgets)) => (UNLIMITED, Origin::Taken(budgets.location())),
-        (Some(node_pool), None) => (DEFAULT_NODE_BUDGET, Origin::Taken(node_pool.location())),
-        (None, None) => {
-            (DEFAULT_NODE_BUDGET, Origin::assumed("Karpenter's default; the NodePool object is not in the input"))
-        }
+        (_, Some(budgets)) => (UNLIMITED_DISRUPTION_BUDGET, Origin::Taken(budgets.location())),
+        (Some(node_pool), None) => (DEFAULT_NODE_DISRUPTION_BUDGET, Origin::Taken(node_pool.location())),
+        (None, None) => (
+            DEFAULT_NODE_DISRUPTION_BUDGET,
+            Origin::assumed("Karpenter's default; the NodePool object is not in the input"),
+        ),
     });
     let toml = |nodes: IntOrPercent| match nodes {
         IntOrPercent::Percent(percent) if !spans_several_pools => toml_string(&format!("{percent}%")),
@@ -68,20 +70,24 @@ pub(super) fn read_disruption_budgets(
     found.add_toml_line("budget", toml(nodes), origin);
     if let Some(daily) = scheduled {
         found.add_toml_line("scheduled_budget", toml(daily.nodes), daily.origin.clone());
-        found.add_toml_line("schedule", toml_string(&daily.starts.to_string()), daily.origin.clone());
-        found.add_toml_line("duration", toml_string(&daily.lasts.to_string()), daily.origin);
+        found.add_toml_line("schedule", toml_string(&daily.start_time_of_day.to_string()), daily.origin.clone());
+        found.add_toml_line("duration", toml_string(&daily.duration.to_string()), daily.origin);
     }
     found
 }
 
 impl DisruptionSettings {
     fn add_toml_line(&mut self, key: &str, value: String, origin: Origin) {
-        self.rows.push(TomlLine { key: key.to_owned(), value, origin });
+        self.lines.push(TomlLine { key: key.to_owned(), value, origin });
     }
 
     fn report_ignored_budget(&mut self, why: &str, location: Location) {
         let reason = format!("this NodePool disruption budget is ignored: {why}");
-        self.lost.push(UnsupportedField { field: "spec.disruption.budgets".to_owned(), reason, spot: location });
+        self.unsupported_fields.push(UnsupportedField {
+            field: "spec.disruption.budgets".to_owned(),
+            reason,
+            location,
+        });
     }
 }
 
@@ -97,7 +103,7 @@ fn parse_int_or_percent(yaml: YamlRef<'_>) -> Option<IntOrPercent> {
 
 /// Reads a cron schedule with a fixed time of day. A schedule for certain weekdays counts as daily if it lasts under a
 /// day.
-fn parse_daily_schedule(budget: YamlRef<'_>, nodes: IntOrPercent) -> Option<ScheduledBudget> {
+fn parse_daily_schedule(budget: YamlRef<'_>, nodes: IntOrPercent) -> Option<ScheduledDisruptionBudget> {
     let lasts = span(budget.text_at("duration")?).ok()?;
     let cron = match budget.text_at("schedule")? {
         "@daily" | "@midnight" => "0 0 * * *",
@@ -108,8 +114,8 @@ fn parse_daily_schedule(budget: YamlRef<'_>, nodes: IntOrPercent) -> Option<Sche
     let starts = Span::mins(below(hour, 24)? * 60 + below(minute, 60)?);
     let origin = match weekdays {
         "*" => Origin::Taken(budget.location()),
-        _ if lasts < DAY => Origin::assumed(format!("the upgrade runs on a day when schedule `{cron}` applies")),
+        _ if lasts < ONE_DAY => Origin::assumed(format!("the upgrade runs on a day when schedule `{cron}` applies")),
         _ => return None,
     };
-    Some(ScheduledBudget { nodes, starts, lasts, origin })
+    Some(ScheduledDisruptionBudget { nodes, start_time_of_day: starts, duration: lasts, origin })
 }

@@ -8,22 +8,28 @@ use crate::import::tree::YamlRef;
 use crate::import::versions::version_from_image_tag;
 
 /// The allocatable millicores of a kind node on a small host. An estimate.
-const NODE_CPU: u32 = 1000;
+const KIND_NODE_MILLICORES: u32 = 1000;
 /// The allocatable MiB of a kind node on a small host. An estimate.
-const NODE_MEMORY: u32 = 2000;
+const KIND_NODE_MEMORY_MIB: u32 = 2000;
 
 pub(super) fn read_kind_cluster(objects: &[Object<'_>]) -> Cluster {
     let mut cluster = Cluster::default();
-    let Some(object) = objects.iter().find(|object| object.kind == Kind::Local) else { return cluster };
-    let nodes: Vec<YamlRef<'_>> = object.at.items_at("nodes").collect();
+    let Some(object) = objects.iter().find(|object| object.kind == Kind::KindClusterConfig) else { return cluster };
+    let nodes: Vec<YamlRef<'_>> = object.yaml.items_at("nodes").collect();
     let of =
         |role: &str| nodes.iter().filter(|node| node.text_at("role").unwrap_or("control-plane") == role).count() as u32;
     let (masters, workers) = (of("control-plane").max(1), of("worker"));
-    let spot = object.at.get("nodes").unwrap_or(object.at).location();
+    let spot = object.yaml.get("nodes").unwrap_or(object.yaml).location();
     let reason = "kind nodes share one host, whose size is not in the input";
-    let (cpu, memory) = (Sourced::assumed(NODE_CPU, reason), Sourced::assumed(NODE_MEMORY, reason));
-    let schedulable = (workers == 0).then_some(ControlPlaneAllocatable { spot, cpu, memory });
-    cluster.masters = Some(ControlPlaneNodes { count: Sourced::from_input(masters, spot), zones: None, schedulable });
+    let (cpu, memory) =
+        (Sourced::assumed(KIND_NODE_MILLICORES, reason), Sourced::assumed(KIND_NODE_MEMORY_MIB, reason));
+    let schedulable =
+        (workers == 0).then_some(ControlPlaneAllocatable { location: spot, millicores: cpu, memory_mib: memory });
+    cluster.control_plane = Some(ControlPlaneNodes {
+        count: Sourced::from_input(masters, spot),
+        zone_count: None,
+        allocatable: schedulable,
+    });
     if workers > 0 {
         let mut pool = NodePool::new("workers", Some(spot));
         pool.count = Some(Sourced::from_input(workers, spot));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::upgrade_tools::KARPENTER;
+use super::upgrade_tools::KARPENTER_STRATEGY_NAME;
 use super::{Cluster, ControlPlaneNodes, NodePool, Taint, UpgradeTool, flags, to_owned_pairs, toml_int_or_percent};
 use crate::import::kinds::Kind;
 use crate::import::naming::UniqueNameAllocator;
@@ -16,7 +16,7 @@ const INSTANCE_GROUP_LABEL: &str = "kops.k8s.io/instancegroup";
 
 pub(super) fn read_kops_cluster(objects: &[Object<'_>]) -> Cluster {
     let mut cluster = Cluster::default();
-    let groups: Vec<&Object<'_>> = objects.iter().filter(|object| object.kind == Kind::KopsGroup).collect();
+    let groups: Vec<&Object<'_>> = objects.iter().filter(|object| object.kind == Kind::KopsInstanceGroup).collect();
     let definition = objects.iter().find(|object| object.kind == Kind::KopsCluster);
     if let Some(object) = definition {
         read_cluster_spec(&mut cluster, object);
@@ -27,8 +27,10 @@ pub(super) fn read_kops_cluster(objects: &[Object<'_>]) -> Cluster {
         };
         if objects.iter().any(is_kops_node) {
             let tool = UpgradeTool::assumed("kops", "the nodes have kOps instance group labels");
-            cluster.strategy =
-                Some(UpgradeTool { rows: zero_surge_line_if_not_aws(None, objects).into_iter().collect(), ..tool });
+            cluster.strategy = Some(UpgradeTool {
+                setting_lines: zero_surge_line_if_not_aws(None, objects).into_iter().collect(),
+                ..tool
+            });
         }
         return cluster;
     }
@@ -37,30 +39,30 @@ pub(super) fn read_kops_cluster(objects: &[Object<'_>]) -> Cluster {
     let mut masters: Vec<&Object<'_>> = Vec::new();
     let mut names = UniqueNameAllocator::with_reserved(super::nodes::RESERVED_POOL_NAMES);
     for group in groups {
-        match group.at.text_at("spec.role") {
+        match group.yaml.text_at("spec.role") {
             Some("Master" | "ControlPlane") => masters.push(group),
             Some("Bastion") => {}
             Some("APIServer") => report_unsupported_field(
                 &mut cluster,
                 "role: APIServer",
                 "dedicated API server nodes are not supported",
-                group.at.location(),
+                group.yaml.location(),
             ),
             Some(_) | None => cluster.pools.push(read_instance_group(group, &tool, &mut names)),
         }
     }
-    cluster.masters = control_plane_nodes(&masters).or(cluster.masters);
+    cluster.control_plane = control_plane_nodes(&masters).or(cluster.control_plane);
     cluster.strategy =
-        Some(UpgradeTool { rows: rolling_update_defaults(&mut cluster, &tool, definition, objects), ..tool });
+        Some(UpgradeTool { setting_lines: rolling_update_defaults(&mut cluster, &tool, definition, objects), ..tool });
     cluster
 }
 
 fn report_unsupported_field(cluster: &mut Cluster, field: &str, reason: &str, location: Location) {
-    cluster.lost.push(UnsupportedField { field: field.to_owned(), reason: reason.to_owned(), spot: location });
+    cluster.unsupported_fields.push(UnsupportedField { field: field.to_owned(), reason: reason.to_owned(), location });
 }
 
 fn read_cluster_spec(cluster: &mut Cluster, object: &Object<'_>) {
-    let at = object.at;
+    let at = object.yaml;
     cluster.name = Some(Sourced::from_input(object.name.to_owned(), at.get("metadata.name").unwrap_or(at).location()));
     if let Some(given) = at.get("spec.kubernetesVersion") {
         cluster.version = given
@@ -72,7 +74,7 @@ fn read_cluster_spec(cluster: &mut Cluster, object: &Object<'_>) {
     if let Some(etcd) = main {
         let members = etcd.items_at("etcdMembers").count() as u32;
         let count = Sourced::from_input(members.clamp(1, 9), etcd.location());
-        cluster.masters = Some(ControlPlaneNodes { count, zones: None, schedulable: None });
+        cluster.control_plane = Some(ControlPlaneNodes { count, zone_count: None, allocatable: None });
         if let Some((found, spot)) =
             etcd.get("version").and_then(|at| Some((parse_version_and_has_patch(at.text()?)?.0, at.location())))
         {
@@ -99,7 +101,7 @@ fn read_cluster_spec(cluster: &mut Cluster, object: &Object<'_>) {
         let mut actor = ScenarioTable::new("[[actor]]");
         let spot = at.get("spec.clusterAutoscaler").map_or(at.location(), YamlRef::location);
         actor.add_from_input("name", "\"cluster-autoscaler\"", spot);
-        cluster.actors.push(actor);
+        cluster.actor_tables.push(actor);
     }
 }
 
@@ -111,21 +113,22 @@ fn instance_group_zones(yaml: YamlRef<'_>) -> BTreeSet<&str> {
 
 fn control_plane_nodes(groups: &[&Object<'_>]) -> Option<ControlPlaneNodes> {
     let first = groups.first()?;
-    let count: u64 = groups.iter().map(|group| group.at.u64_at("spec.minSize").unwrap_or(1)).sum();
-    let zones: BTreeSet<&str> = groups.iter().flat_map(|group| instance_group_zones(group.at)).collect();
+    let count: u64 = groups.iter().map(|group| group.yaml.u64_at("spec.minSize").unwrap_or(1)).sum();
+    let zones: BTreeSet<&str> = groups.iter().flat_map(|group| instance_group_zones(group.yaml)).collect();
     Some(ControlPlaneNodes {
-        count: Sourced::from_input(count.clamp(1, 9) as u32, first.at.location()),
-        zones: (!zones.is_empty()).then(|| Sourced::from_input(zones.len().min(9) as u32, first.at.location())),
-        schedulable: None,
+        count: Sourced::from_input(count.clamp(1, 9) as u32, first.yaml.location()),
+        zone_count: (!zones.is_empty()).then(|| Sourced::from_input(zones.len().min(9) as u32, first.yaml.location())),
+        allocatable: None,
     })
 }
 
 fn read_instance_group(group: &Object<'_>, tool: &UpgradeTool, names: &mut UniqueNameAllocator) -> NodePool {
-    let at = group.at;
+    let at = group.yaml;
     let mut pool = NodePool::from_definition(group.name, at.location(), tool.clone(), names);
     read_rolling_update(&mut pool, at);
     if at.text_at("spec.manager") == Some("Karpenter") {
-        pool.tool = Some(UpgradeTool::assumed(KARPENTER, "the instance group is managed by Karpenter"));
+        pool.upgrade_tool =
+            Some(UpgradeTool::assumed(KARPENTER_STRATEGY_NAME, "the instance group is managed by Karpenter"));
     }
     let size = |key: &str| at.get(key).and_then(|at| Some((u32::try_from(at.as_int()?).ok()?, at.location())));
     let (least, most) = (size("spec.minSize"), size("spec.maxSize"));
@@ -140,10 +143,11 @@ fn read_instance_group(group: &Object<'_>, tool: &UpgradeTool, names: &mut Uniqu
     if let (Some((least, spot)), Some((most, _))) = (least, most)
         && least < most
     {
-        pool.range = Some((least.max(1), most, spot));
+        pool.autoscaling_range = Some((least.max(1), most, spot));
     }
     let given = at.get("spec.zones").or(at.get("spec.subnets"));
-    pool.zones = given.map(|given| Sourced::from_input(instance_group_zones(at).len().max(1) as u32, given.location()));
+    pool.zone_count =
+        given.map(|given| Sourced::from_input(instance_group_zones(at).len().max(1) as u32, given.location()));
     pool.set_instance_type(at.get("spec.machineType"));
     let mut all = to_owned_pairs(labels_at(at, "spec.nodeLabels").into_iter());
     all.push((INSTANCE_GROUP_LABEL.to_owned(), group.name.to_owned()));
@@ -151,10 +155,10 @@ fn read_instance_group(group: &Object<'_>, tool: &UpgradeTool, names: &mut Uniqu
     pool.taints = Taint::read_list(at, "spec.taints");
     let mut lose = |field: &str, reason: &str| {
         if let Some(at) = at.get(field) {
-            pool.lost.push(UnsupportedField {
+            pool.unsupported_fields.push(UnsupportedField {
                 field: field.to_owned(),
                 reason: reason.to_owned(),
-                spot: at.location(),
+                location: at.location(),
             });
         }
     };
@@ -195,12 +199,12 @@ fn rolling_update_defaults(
     definition: Option<&Object<'_>>,
     objects: &[Object<'_>],
 ) -> Vec<TomlLine> {
-    let mut defaults = NodePool { tool: Some(tool.clone()), ..NodePool::new("", None) };
+    let mut defaults = NodePool { upgrade_tool: Some(tool.clone()), ..NodePool::new("", None) };
     if let Some(object) = definition {
-        read_rolling_update(&mut defaults, object.at);
+        read_rolling_update(&mut defaults, object.yaml);
     }
-    cluster.lost.append(&mut defaults.lost);
-    let mut rows = defaults.tool.map_or_else(Vec::new, |tool| tool.rows);
+    cluster.unsupported_fields.append(&mut defaults.unsupported_fields);
+    let mut rows = defaults.upgrade_tool.map_or_else(Vec::new, |tool| tool.setting_lines);
     if !rows.iter().any(|row| row.key == "max_surge") {
         rows.extend(zero_surge_line_if_not_aws(definition, objects).filter(|_| tool.name.value == "kops"));
     }
@@ -210,8 +214,8 @@ fn rolling_update_defaults(
 /// Returns the scenario line `max_surge = 0` if the Cluster, or else a Node, names a cloud other than AWS.
 fn zero_surge_line_if_not_aws(definition: Option<&Object<'_>>, objects: &[Object<'_>]) -> Option<TomlLine> {
     let of_node =
-        || objects.iter().filter(|object| object.kind == Kind::Node).find_map(|node| node.at.get("spec.providerID"));
-    let at = definition.and_then(|object| object.at.get("spec.cloudProvider")).or_else(of_node)?;
+        || objects.iter().filter(|object| object.kind == Kind::Node).find_map(|node| node.yaml.get("spec.providerID"));
+    let at = definition.and_then(|object| object.yaml.get("spec.cloudProvider")).or_else(of_node)?;
     // From kOps API version v1alpha3, `cloudProvider` is a map with one key instead of a string.
     let cloud = at.text().or_else(|| at.map_entries().next().map(|(name, _)| name))?;
     let row = TomlLine { key: "max_surge".to_owned(), value: "0".to_owned(), origin: Origin::Taken(at.location()) };

@@ -10,7 +10,7 @@ use crate::import::versions::parse_version_and_has_patch;
 pub(super) fn read_kubeadm_cluster(objects: &[Object<'_>]) -> Cluster {
     let mut cluster = Cluster::default();
     for object in objects.iter().filter(|object| object.kind == Kind::Kubeadm) {
-        let at = object.at;
+        let at = object.yaml;
         if let Some(given) = at.get("kubernetesVersion") {
             cluster.version = given
                 .text()
@@ -26,10 +26,10 @@ pub(super) fn read_kubeadm_cluster(objects: &[Object<'_>]) -> Cluster {
         if let Some(external) = at.get("etcd.external") {
             let reason =
                 "external etcd is not supported; the simulated etcd runs on the control-plane nodes".to_owned();
-            cluster.lost.push(UnsupportedField {
+            cluster.unsupported_fields.push(UnsupportedField {
                 field: "etcd.external".to_owned(),
                 reason,
-                spot: external.location(),
+                location: external.location(),
             });
         }
         let is_whole = at.get("kubernetesVersion").or(at.get("networking")).map(YamlRef::location).is_some();

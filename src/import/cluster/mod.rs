@@ -22,7 +22,7 @@ pub(super) use karpenter::apply_node_pool_settings as karpenter_settings;
 pub(super) use nodes::LiveNode;
 pub(super) use static_pods::is_static_pod;
 pub(super) use subnets::build_subnet_toml_tables;
-pub(super) use upgrade_tools::share_tool_or_provider;
+pub(super) use upgrade_tools::strategies_share_tool_or_provider;
 
 use super::gaps::Gap;
 use super::instance_types::allocatable_of_instance_type;
@@ -39,39 +39,39 @@ pub(super) struct Cluster {
     pub(super) name: Option<Sourced<String>>,
     pub(super) version: Option<Sourced<Version>>,
     /// The version to which a Terraform plan upgrades the cluster.
-    pub(super) target: Option<Sourced<Version>>,
-    pub(super) masters: Option<ControlPlaneNodes>,
+    pub(super) target_version: Option<Sourced<Version>>,
+    pub(super) control_plane: Option<ControlPlaneNodes>,
     /// The control-plane Nodes in the input.
-    pub(super) master_nodes: Vec<LiveNode>,
+    pub(super) control_plane_nodes: Vec<LiveNode>,
     pub(super) pools: Vec<NodePool>,
     /// The address ranges from which the node pools' nodes take IP addresses.
     subnet_uses: Vec<subnets::NodeGroupSubnet>,
     pub(super) strategy: Option<UpgradeTool>,
     /// Additional TOML lines of `[cluster]`, with dotted keys for its subtables.
     pub(super) settings: Vec<TomlLine>,
-    pub(super) lost: Vec<UnsupportedField>,
+    pub(super) unsupported_fields: Vec<UnsupportedField>,
     /// The scenario's `[[actor]]` tables: automation that runs during the upgrade, such as the cluster autoscaler.
-    pub(super) actors: Vec<ScenarioTable>,
+    pub(super) actor_tables: Vec<ScenarioTable>,
 }
 
 /// The number, zones and schedulability of the control-plane nodes.
 #[derive(Clone, Debug)]
 pub(super) struct ControlPlaneNodes {
     pub(super) count: Sourced<u32>,
-    pub(super) zones: Option<Sourced<u32>>,
+    pub(super) zone_count: Option<Sourced<u32>>,
     /// The resources that a control-plane node offers to workloads, or `None` if it runs none.
-    pub(super) schedulable: Option<ControlPlaneAllocatable>,
+    pub(super) allocatable: Option<ControlPlaneAllocatable>,
 }
 
 /// The allocatable resources of a control-plane node that runs workloads.
 #[derive(Clone, Debug)]
 pub(super) struct ControlPlaneAllocatable {
     /// The location in the input that shows that the node runs workloads.
-    pub(super) spot: Location,
+    pub(super) location: Location,
     /// Allocatable CPU in millicores.
-    pub(super) cpu: Sourced<u32>,
+    pub(super) millicores: Sourced<u32>,
     /// Allocatable memory in MiB.
-    pub(super) memory: Sourced<u32>,
+    pub(super) memory_mib: Sourced<u32>,
 }
 
 /// A pool of worker nodes.
@@ -79,43 +79,43 @@ pub(super) struct ControlPlaneAllocatable {
 pub(super) struct NodePool {
     pub(super) name: String,
     /// The location of the object that the pool was derived from. `None` for an assumed pool.
-    pub(super) named: Option<Location>,
+    pub(super) defined_at: Option<Location>,
     /// The provider's name for the node group, used to match live nodes with their definition.
-    pub(super) group: Option<String>,
+    pub(super) node_group_name: Option<String>,
     /// The pool's upgrade tool, with the settings that the input gives for this pool.
-    pub(super) tool: Option<UpgradeTool>,
+    pub(super) upgrade_tool: Option<UpgradeTool>,
     /// Additional TOML lines of the pool's `[[node_pool]]` table.
-    pub(super) rows: Vec<TomlLine>,
+    pub(super) lines: Vec<TomlLine>,
     /// The node count. If `None`, it is estimated from the pods' requests.
     pub(super) count: Option<Sourced<u32>>,
-    pub(super) zones: Option<Sourced<u32>>,
+    pub(super) zone_count: Option<Sourced<u32>>,
     /// Allocatable millicores per node. If `None`, nodes are sized to fit the largest pods.
     pub(super) cpu: Option<Sourced<u32>>,
     pub(super) memory: Option<Sourced<u32>>,
     pub(super) max_pods: Option<Sourced<u32>>,
     /// The minimum and maximum node count for autoscaling, and their location in the input.
-    pub(super) range: Option<(u32, u32, Location)>,
+    pub(super) autoscaling_range: Option<(u32, u32, Location)>,
     /// The labels that all the pool's nodes share, or `None` if they are unknown.
     pub(super) labels: Option<Vec<(String, String)>>,
     pub(super) taints: Vec<Taint>,
     /// The pool's nodes that the input names.
     pub(super) nodes: Vec<LiveNode>,
     /// The location of a Node, if all the pool's nodes are labeled as excluded from external load balancers.
-    pub(super) unbalanced: Option<Location>,
-    pub(super) lost: Vec<UnsupportedField>,
-    pub(super) gaps: Vec<Gap>,
+    pub(super) lb_exclusion_location: Option<Location>,
+    pub(super) unsupported_fields: Vec<UnsupportedField>,
+    pub(super) unsimulated_inputs: Vec<Gap>,
 }
 
 /// An upgrade tool, with the settings that the input gives.
 #[derive(Clone, Debug)]
 pub(super) struct UpgradeTool {
     pub(super) name: Sourced<&'static str>,
-    pub(super) rows: Vec<TomlLine>,
+    pub(super) setting_lines: Vec<TomlLine>,
 }
 
 impl UpgradeTool {
     fn assumed(tool_name: &'static str, reason: &str) -> UpgradeTool {
-        UpgradeTool { name: Sourced::assumed(tool_name, reason), rows: Vec::new() }
+        UpgradeTool { name: Sourced::assumed(tool_name, reason), setting_lines: Vec::new() }
     }
 }
 
@@ -123,29 +123,29 @@ impl NodePool {
     /// Reports a node pool's setting as not simulated, in a way that prevents a HOLDS (passing) verdict, because the
     /// setting could hide a stalled or harmful upgrade.
     pub(super) fn report_unsimulated_setting(&mut self, setting: UnsupportedField, fix: &str) {
-        self.gaps.push(Gap::for_node_pool_setting(&self.name, &setting, fix));
-        self.lost.push(setting);
+        self.unsimulated_inputs.push(Gap::for_node_pool_setting(&self.name, &setting, fix));
+        self.unsupported_fields.push(setting);
     }
 
     pub(super) fn new(name: &str, name_location: Option<Location>) -> NodePool {
         NodePool {
             name: name.to_owned(),
-            named: name_location,
-            group: None,
-            tool: None,
-            rows: Vec::new(),
+            defined_at: name_location,
+            node_group_name: None,
+            upgrade_tool: None,
+            lines: Vec::new(),
             count: None,
-            zones: None,
+            zone_count: None,
             cpu: None,
             memory: None,
             max_pods: None,
-            range: None,
+            autoscaling_range: None,
             labels: None,
             taints: Vec::new(),
             nodes: Vec::new(),
-            unbalanced: None,
-            lost: Vec::new(),
-            gaps: Vec::new(),
+            lb_exclusion_location: None,
+            unsupported_fields: Vec::new(),
+            unsimulated_inputs: Vec::new(),
         }
     }
 
@@ -157,8 +157,8 @@ impl NodePool {
         names: &mut UniqueNameAllocator,
     ) -> NodePool {
         NodePool {
-            group: Some(node_group_name.to_owned()),
-            tool: Some(tool),
+            node_group_name: Some(node_group_name.to_owned()),
+            upgrade_tool: Some(tool),
             ..NodePool::new(&names.allocate_first_unused(&[node_group_name]), Some(location))
         }
     }
@@ -169,14 +169,14 @@ impl NodePool {
         match allocatable_of_instance_type(name) {
             Some(size) => {
                 let reason = format!("based on instance type {name}, minus reserved resources");
-                self.cpu = Some(Sourced::assumed(size.cpu, reason.clone()));
-                self.memory = Some(Sourced::assumed(size.memory, reason));
+                self.cpu = Some(Sourced::assumed(size.millicores, reason.clone()));
+                self.memory = Some(Sourced::assumed(size.memory_mib, reason));
             }
-            None => self.lost.push(UnsupportedField {
+            None => self.unsupported_fields.push(UnsupportedField {
                 field: "instance type".to_owned(),
                 reason: "cannot derive CPU and memory from the type's name; set `cpu` and `memory` for this node pool"
                     .to_owned(),
-                spot: yaml.location(),
+                location: yaml.location(),
             }),
         }
     }
@@ -221,7 +221,7 @@ pub(super) fn read_cluster(objects: &[Object<'_>]) -> Cluster {
     karpenter::add_karpenter_node_pools(&mut cluster, objects);
     inferred_nodes::infer_nodes_from_pods(&mut cluster, objects);
     cluster.strategy = cluster.strategy.or_else(|| upgrade_tools::strategy_of_largest_pool(&cluster.pools));
-    if !cluster.master_nodes.is_empty() || static_pods::has_api_server(objects) {
+    if !cluster.control_plane_nodes.is_empty() || static_pods::has_api_server(objects) {
         upgrade_tools::replace_cloud_managed_strategies(&mut cluster);
     }
     autoscaler::add_cluster_autoscaler(&mut cluster, objects);
@@ -233,20 +233,22 @@ impl Cluster {
     fn fill_missing_from(mut self, other: Cluster) -> Cluster {
         self.name = self.name.or(other.name);
         self.version = self.version.or(other.version);
-        self.target = self.target.or(other.target);
+        self.target_version = self.target_version.or(other.target_version);
         self.subnet_uses.extend(other.subnet_uses);
-        self.masters = self.masters.or(other.masters);
-        self.master_nodes.extend(other.master_nodes);
+        self.control_plane = self.control_plane.or(other.control_plane);
+        self.control_plane_nodes.extend(other.control_plane_nodes);
         // Live nodes determine which pools exist. A cluster definition then adds only how they are upgraded.
         let known = self
             .strategy
             .take()
             .or_else(|| other.strategy.as_ref().and(upgrade_tools::strategy_of_largest_pool(&self.pools)));
         self.strategy = match (known, other.strategy) {
-            (Some(known), Some(found)) if upgrade_tools::share_tool_or_provider(known.name.value, found.name.value) => {
+            (Some(known), Some(found))
+                if upgrade_tools::strategies_share_tool_or_provider(known.name.value, found.name.value) =>
+            {
                 Some(found)
             }
-            (Some(known), Some(found)) if known.name.value == upgrade_tools::KARPENTER => Some(found),
+            (Some(known), Some(found)) if known.name.value == upgrade_tools::KARPENTER_STRATEGY_NAME => Some(found),
             (known, found) => known.or(found),
         };
         if self.pools.is_empty() {
@@ -259,8 +261,8 @@ impl Cluster {
                 self.settings.push(row);
             }
         }
-        self.lost.extend(other.lost);
-        self.actors.extend(other.actors);
+        self.unsupported_fields.extend(other.unsupported_fields);
+        self.actor_tables.extend(other.actor_tables);
         self
     }
 

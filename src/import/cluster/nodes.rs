@@ -30,7 +30,7 @@ const CONTROL_PLANE_LABELS: [&str; 4] = [
 pub(in crate::import) struct LiveNode {
     pub(in crate::import) name: String,
     /// Whether the Node object is in the input. Otherwise only the node's name is known.
-    pub(in crate::import) is_described: bool,
+    pub(in crate::import) has_node_object: bool,
     pub(in crate::import) zone: Option<String>,
     pub(in crate::import) labels: Vec<(String, String)>,
     pub(in crate::import) taints: Vec<Taint>,
@@ -42,7 +42,7 @@ pub(in crate::import) struct LiveNode {
     pub(in crate::import) cordoned: bool,
     /// Whether the Node has the annotation `karpenter.sh/do-not-disrupt`.
     pub(in crate::import) do_not_disrupt: bool,
-    pub(in crate::import) spot: Location,
+    pub(in crate::import) location: Location,
 }
 
 /// The taint that mirrors `spec.unschedulable`.
@@ -56,7 +56,7 @@ struct NodeObject<'a> {
     labels: Labels<'a>,
     taints: Vec<Taint>,
     /// The millicores and MiB that each of the node's static pods requests.
-    static_pods: Vec<(u32, u32)>,
+    static_pod_requests: Vec<(u32, u32)>,
     object: Object<'a>,
 }
 
@@ -75,26 +75,26 @@ impl<'a> NodeObject<'a> {
         self.label("node.kubernetes.io/instance-type").or_else(|| self.label("beta.kubernetes.io/instance-type"))
     }
     fn location(&self) -> Location {
-        self.object.at.location()
+        self.object.yaml.location()
     }
     /// Returns the node's allocatable millicores and MiB, minus the requests of its static pods.
     fn allocatable_cpu_and_memory(&self) -> (Option<u32>, Option<u32>) {
-        let at = |path: &str| parse_millicores_and_mib(self.object.at.get(path));
+        let at = |path: &str| parse_millicores_and_mib(self.object.yaml.get(path));
         let (allocatable, capacity) = (at("status.allocatable"), at("status.capacity"));
         let less = |all: Option<u32>, used: fn(&(u32, u32)) -> u32| {
-            all.map(|all| self.static_pods.iter().map(used).fold(all, u32::saturating_sub).max(1))
+            all.map(|all| self.static_pod_requests.iter().map(used).fold(all, u32::saturating_sub).max(1))
         };
         (less(allocatable.0.or(capacity.0), |pod| pod.0), less(allocatable.1.or(capacity.1), |pod| pod.1))
     }
     fn max_pods(&self) -> Option<u32> {
-        let most = u32::try_from(self.object.at.u64_at("status.allocatable.pods")?).ok().filter(|most| *most > 0)?;
-        Some(most.saturating_sub(self.static_pods.len() as u32).max(1))
+        let most = u32::try_from(self.object.yaml.u64_at("status.allocatable.pods")?).ok().filter(|most| *most > 0)?;
+        Some(most.saturating_sub(self.static_pod_requests.len() as u32).max(1))
     }
     fn to_live_node(&self) -> LiveNode {
         let (cpu, memory) = self.allocatable_cpu_and_memory();
         LiveNode {
             name: self.object.name.to_owned(),
-            is_described: true,
+            has_node_object: true,
             zone: self.zone().map(str::to_owned),
             labels: to_owned_pairs(self.labels.iter().copied()),
             taints: self.taints.iter().filter(|taint| taint.key != CORDON_TAINT).cloned().collect(),
@@ -102,9 +102,9 @@ impl<'a> NodeObject<'a> {
             memory,
             max_pods: self.max_pods(),
             version: kubelet_version(self).map(|known| known.value),
-            cordoned: self.object.at.is_true_at("spec.unschedulable"),
+            cordoned: self.object.yaml.is_true_at("spec.unschedulable"),
             do_not_disrupt: self.object.annotation("karpenter.sh/do-not-disrupt") == Some("true"),
-            spot: self.location(),
+            location: self.location(),
         }
     }
 }
@@ -120,7 +120,7 @@ pub(super) fn read_cluster_from_nodes(objects: &[Object<'_>]) -> Cluster {
         .map(|object| NodeObject {
             labels: object.labels(),
             taints: node_taints(object),
-            static_pods: static_pods.remove(object.name).unwrap_or_default(),
+            static_pod_requests: static_pods.remove(object.name).unwrap_or_default(),
             object: *object,
         })
         .collect();
@@ -128,11 +128,11 @@ pub(super) fn read_cluster_from_nodes(objects: &[Object<'_>]) -> Cluster {
     let is_master = |node: &NodeObject<'_>| node.is_control_plane() || api_servers.contains(node.object.name);
     let (masters, workers): (Vec<NodeObject<'_>>, Vec<NodeObject<'_>>) = nodes.into_iter().partition(is_master);
     let mut cluster = Cluster {
-        masters: control_plane_nodes(&masters),
+        control_plane: control_plane_nodes(&masters),
         pools: group_into_pools(&workers, &node_labels_selected_by_pods(objects)),
         ..Cluster::default()
     };
-    cluster.master_nodes = masters.iter().map(NodeObject::to_live_node).collect();
+    cluster.control_plane_nodes = masters.iter().map(NodeObject::to_live_node).collect();
     let all = || masters.iter().chain(&workers);
     cluster.version = all().filter_map(kubelet_version).max_by_key(|known| known.value);
     cluster.strategy = masters.iter().find_map(|node| provider::detect_upgrade_tool(&node.object));
@@ -141,9 +141,9 @@ pub(super) fn read_cluster_from_nodes(objects: &[Object<'_>]) -> Cluster {
 
 /// A Node's taints, including the one that the node lifecycle controller gives to a node that is not Ready.
 fn node_taints(node: &Object<'_>) -> Vec<Taint> {
-    let mut taints = Taint::read_list(node.at, "spec.taints");
+    let mut taints = Taint::read_list(node.yaml, "spec.taints");
     let is_not_ready = |at: YamlRef<'_>| at.text_at("type") == Some("Ready") && at.text_at("status") != Some("True");
-    if node.at.items_at("status.conditions").any(is_not_ready)
+    if node.yaml.items_at("status.conditions").any(is_not_ready)
         && !taints.iter().any(|it| NOT_READY_TAINTS.contains(&&*it.key))
     {
         taints.push(Taint::new(NOT_READY_TAINTS[0], "NoSchedule"));
@@ -152,7 +152,7 @@ fn node_taints(node: &Object<'_>) -> Vec<Taint> {
 }
 
 fn kubelet_version(node: &NodeObject<'_>) -> Option<Sourced<Version>> {
-    let at = node.object.at.get("status.nodeInfo.kubeletVersion")?;
+    let at = node.object.yaml.get("status.nodeInfo.kubeletVersion")?;
     Some(Sourced::from_input(parse_version_and_has_patch(at.text()?)?.0, at.location()))
 }
 
@@ -161,7 +161,7 @@ fn static_pod_requests<'a>(objects: &[Object<'a>]) -> BTreeMap<&'a str, Vec<(u32
     let mut by_node: BTreeMap<&str, Vec<(u32, u32)>> = BTreeMap::new();
     for pod in objects.iter().filter(|object| object.kind == Kind::Pod && is_static_pod(object)) {
         by_node
-            .entry(pod.at.text_at("spec.nodeName").unwrap_or_default())
+            .entry(pod.yaml.text_at("spec.nodeName").unwrap_or_default())
             .or_default()
             .push(requested_millicores_and_mib(pod));
     }
@@ -171,8 +171,8 @@ fn static_pod_requests<'a>(objects: &[Object<'a>]) -> BTreeMap<&'a str, Vec<(u32
 /// The node labels that some pod selects, other than those for a node's name and zone.
 fn node_labels_selected_by_pods(objects: &[Object<'_>]) -> BTreeSet<String> {
     let pods = objects.iter().filter_map(|object| match object.kind {
-        Kind::Pod => object.at.field("spec"),
-        _ => object.at.get("spec.template.spec"),
+        Kind::Pod => object.yaml.field("spec"),
+        _ => object.yaml.get("spec.template.spec"),
     });
     let mut keys = BTreeSet::new();
     pods.flat_map(node_selector_terms).for_each(|term| keys.extend(term.keys().map(str::to_owned)));
@@ -184,19 +184,19 @@ fn control_plane_nodes(nodes: &[NodeObject<'_>]) -> Option<ControlPlaneNodes> {
     let first = nodes.first()?;
     // Before taints existed, control-plane nodes were permanently cordoned instead.
     let is_open = |node: &&NodeObject<'_>| {
-        !node.taints.iter().any(Taint::blocks_scheduling) && !node.object.at.is_true_at("spec.unschedulable")
+        !node.taints.iter().any(Taint::blocks_scheduling) && !node.object.yaml.is_true_at("spec.unschedulable")
     };
     let open = nodes.iter().find(is_open);
     let room = nodes.iter().map(NodeObject::allocatable_cpu_and_memory).fold((None, None), min_cpu_and_memory);
     Some(ControlPlaneNodes {
         count: Sourced::from_input(nodes.len() as u32, first.location()),
-        zones: Some(zone_count(nodes)),
-        schedulable: open.and_then(|node| {
+        zone_count: Some(zone_count(nodes)),
+        allocatable: open.and_then(|node| {
             let spot = node.location();
             Some(ControlPlaneAllocatable {
-                spot,
-                cpu: Sourced::from_input(room.0?, spot),
-                memory: Sourced::from_input(room.1?, spot),
+                location: spot,
+                millicores: Sourced::from_input(room.0?, spot),
+                memory_mib: Sourced::from_input(room.1?, spot),
             })
         }),
     })
@@ -225,7 +225,7 @@ struct PoolGroupingKey<'a> {
     instance_type: Option<&'a str>,
     taints: Vec<Taint>,
     /// The values of the labels that pods select.
-    selected: Vec<Option<&'a str>>,
+    selected_label_values: Vec<Option<&'a str>>,
 }
 
 /// Groups nodes by the pool that their provider names, or else by what they have in common. A replacement node has only
@@ -239,7 +239,7 @@ fn group_into_pools(nodes: &[NodeObject<'_>], selected_label_keys: &BTreeSet<Str
             key.taints = node.taints.iter().filter(|taint| !is_transient_taint(taint)).cloned().collect();
         }
         if key.name.is_none() || is_karpenter_node(node) {
-            key.selected = selected_label_keys.iter().map(|label| node.label(label)).collect();
+            key.selected_label_values = selected_label_keys.iter().map(|label| node.label(label)).collect();
         }
         groups.entry(key).or_default().push(node);
     }
@@ -265,17 +265,17 @@ fn is_transient_taint(taint: &Taint) -> bool {
 fn pool_from_nodes(name: &str, nodes: &[&NodeObject<'_>]) -> NodePool {
     let mut pool = NodePool::new(name, nodes.first().map(|node| node.location()));
     let Some(first) = nodes.first() else { return pool };
-    pool.group = provider::pool_name(&first.object).map(str::to_owned);
-    pool.tool = nodes.iter().find_map(|node| provider::detect_upgrade_tool(&node.object));
+    pool.node_group_name = provider::pool_name(&first.object).map(str::to_owned);
+    pool.upgrade_tool = nodes.iter().find_map(|node| provider::detect_upgrade_tool(&node.object));
     pool.count = Some(Sourced::from_input(nodes.len() as u32, first.location()));
     let all: BTreeSet<&str> = nodes.iter().filter_map(|node| node.zone()).collect();
-    pool.zones = Some(match all.len() {
+    pool.zone_count = Some(match all.len() {
         0 => Sourced::assumed(1, "the nodes in this pool have no zone label"),
         count => Sourced::from_input(count as u32, first.location()),
     });
     pool.nodes = nodes.iter().map(|node| node.to_live_node()).collect();
     // A replacement node is as small as the pool's smallest, except that Karpenter sizes nodes to fit the pods.
-    let at = first.object.at.get("status.allocatable").map_or(first.location(), YamlRef::location);
+    let at = first.object.yaml.get("status.allocatable").map_or(first.location(), YamlRef::location);
     let size = |of: fn(&LiveNode) -> Option<u32>| {
         let sizes = pool.nodes.iter().filter_map(of);
         if is_karpenter_node(first) { sizes.max() } else { sizes.min() }.map(|size| Sourced::from_input(size, at))
@@ -287,6 +287,7 @@ fn pool_from_nodes(name: &str, nodes: &[&NodeObject<'_>]) -> NodePool {
     let lasting = |taint: &&Taint| !is_transient_taint(taint) && nodes.iter().all(|node| node.taints.contains(taint));
     pool.taints = first.taints.iter().filter(lasting).cloned().collect();
     const EXCLUDE_FROM_LB_LABEL: &str = "node.kubernetes.io/exclude-from-external-load-balancers";
-    pool.unbalanced = nodes.iter().all(|node| node.label(EXCLUDE_FROM_LB_LABEL).is_some()).then(|| first.location());
+    pool.lb_exclusion_location =
+        nodes.iter().all(|node| node.label(EXCLUDE_FROM_LB_LABEL).is_some()).then(|| first.location());
     pool
 }

@@ -3,14 +3,14 @@
 //! Sources: the providers' documentation of node labels; kops `pkg/nodelabels`; karpenter `pkg/apis/v1/labels.go`.
 
 use super::UpgradeTool;
-use super::upgrade_tools::{EKS_AUTO_MODE, KARPENTER};
+use super::upgrade_tools::{EKS_AUTO_STRATEGY_NAME, KARPENTER_STRATEGY_NAME};
 use crate::import::objects::Object;
 use crate::import::tree::YamlRef;
 
 /// Labels that name a node's pool, each with the strategy that it suggests (if any) and the reason.
-const POOL_LABELS: [(&str, &str, &str); 13] = [
-    ("karpenter.sh/nodepool", KARPENTER, "the nodes have Karpenter labels"),
-    ("karpenter.sh/provisioner-name", KARPENTER, "the nodes have Karpenter labels"),
+const NODE_POOL_NAME_LABELS: [(&str, &str, &str); 13] = [
+    ("karpenter.sh/nodepool", KARPENTER_STRATEGY_NAME, "the nodes have Karpenter labels"),
+    ("karpenter.sh/provisioner-name", KARPENTER_STRATEGY_NAME, "the nodes have Karpenter labels"),
     ("eks.amazonaws.com/nodegroup", "eks-managed", "the nodes have EKS node group labels"),
     ("alpha.eksctl.io/nodegroup-name", "eksctl", "the nodes have the labels of an unmanaged eksctl node group"),
     ("cloud.google.com/gke-nodepool", "gke-surge", "the nodes have GKE node pool labels"),
@@ -29,7 +29,7 @@ const POOL_LABELS: [(&str, &str, &str); 13] = [
 ];
 
 /// Prefixes of labels and annotations, each with the strategy that it suggests and the reason.
-const TOOL_KEY_PREFIXES: [(&str, &str, &str); 6] = [
+const UPGRADE_TOOL_BY_LABEL_PREFIX: [(&str, &str, &str); 6] = [
     ("cluster.x-k8s.io/", "cluster-api", "the nodes have Cluster API annotations"),
     ("machineconfiguration.openshift.io/", "openshift-mco", "the nodes have OpenShift annotations"),
     ("plan.upgrade.cattle.io/", "system-upgrade-controller", "the nodes have system-upgrade-controller labels"),
@@ -43,19 +43,19 @@ const TOOL_KEY_PREFIXES: [(&str, &str, &str); 6] = [
 ];
 
 /// Prefixes of the node names that providers generate.
-const NODE_NAME_PREFIXES: [(&str, &str, &str); 3] = [
+const UPGRADE_TOOL_BY_NODE_NAME_PREFIX: [(&str, &str, &str); 3] = [
     ("gk3-", "gke-autopilot", "the node names are those of GKE Autopilot"),
     ("gke-", "gke-surge", "the node names are those of GKE"),
     ("aks-", "aks-rolling", "the node names are those of AKS"),
 ];
 
 fn node_label_value<'a>(node: &Object<'a>, key: &str) -> Option<&'a str> {
-    node.at.get("metadata.labels")?.field(key)?.text()
+    node.yaml.get("metadata.labels")?.field(key)?.text()
 }
 
 /// The provider's name for the node's pool.
 pub(super) fn pool_name<'a>(node: &Object<'a>) -> Option<&'a str> {
-    POOL_LABELS
+    NODE_POOL_NAME_LABELS
         .iter()
         .find_map(|(key, ..)| node_label_value(node, key))
         .or_else(|| node.annotation("cluster.x-k8s.io/owner-name"))
@@ -63,15 +63,16 @@ pub(super) fn pool_name<'a>(node: &Object<'a>) -> Option<&'a str> {
 
 /// The tool that upgrades a node, if its Node object suggests one.
 pub(super) fn detect_upgrade_tool(node: &Object<'_>) -> Option<UpgradeTool> {
-    let by_pool = POOL_LABELS.iter().find(|(key, name, _)| !name.is_empty() && node_label_value(node, key).is_some());
+    let by_pool =
+        NODE_POOL_NAME_LABELS.iter().find(|(key, name, _)| !name.is_empty() && node_label_value(node, key).is_some());
     let has = |prefix: &str| {
-        let maps = ["metadata.labels", "metadata.annotations"].into_iter().filter_map(|path| node.at.get(path));
+        let maps = ["metadata.labels", "metadata.annotations"].into_iter().filter_map(|path| node.yaml.get(path));
         maps.flat_map(YamlRef::map_entries).any(|(key, _)| key.starts_with(prefix))
     };
-    let kubelet = node.at.text_at("status.nodeInfo.kubeletVersion").unwrap_or_default();
-    let image = node.at.text_at("status.nodeInfo.osImage").unwrap_or_default();
+    let kubelet = node.yaml.text_at("status.nodeInfo.kubeletVersion").unwrap_or_default();
+    let image = node.yaml.text_at("status.nodeInfo.osImage").unwrap_or_default();
     if node_label_value(node, "eks.amazonaws.com/compute-type") == Some("auto") {
-        Some(UpgradeTool::assumed(EKS_AUTO_MODE, "the nodes have EKS Auto Mode labels"))
+        Some(UpgradeTool::assumed(EKS_AUTO_STRATEGY_NAME, "the nodes have EKS Auto Mode labels"))
     } else if let Some((_, name, reason)) = by_pool {
         let autopilot = upgrade_tool_from_node_name(node.name).filter(|tool| tool.name.value == "gke-autopilot");
         Some(autopilot.unwrap_or_else(|| UpgradeTool::assumed(name, reason)))
@@ -84,7 +85,7 @@ pub(super) fn detect_upgrade_tool(node: &Object<'_>) -> Option<UpgradeTool> {
     } else if kubelet.contains("-eks-") {
         Some(UpgradeTool::assumed("eks-managed", "the kubelet version indicates EKS"))
     } else {
-        TOOL_KEY_PREFIXES
+        UPGRADE_TOOL_BY_LABEL_PREFIX
             .iter()
             .find(|(prefix, ..)| has(prefix))
             .map(|(_, name, reason)| UpgradeTool::assumed(name, reason))
@@ -93,7 +94,7 @@ pub(super) fn detect_upgrade_tool(node: &Object<'_>) -> Option<UpgradeTool> {
 
 /// The upgrade tool that a node's name suggests.
 pub(super) fn upgrade_tool_from_node_name(node: &str) -> Option<UpgradeTool> {
-    NODE_NAME_PREFIXES
+    UPGRADE_TOOL_BY_NODE_NAME_PREFIX
         .iter()
         .find(|(prefix, ..)| node.starts_with(prefix))
         .map(|(_, name, reason)| UpgradeTool::assumed(name, reason))

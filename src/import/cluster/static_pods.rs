@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Cluster, flags};
-use crate::base::ColdSort;
+use crate::base::DynSort;
 use crate::import::kinds::Kind;
 use crate::import::objects::Object;
 use crate::import::quantity::parse_millicores_and_mib;
@@ -14,7 +14,7 @@ use crate::import::versions::version_from_image_tag;
 pub(super) fn read_cluster_from_static_pods(objects: &[Object<'_>]) -> Cluster {
     let mut cluster = Cluster::default();
     for pod in objects.iter().filter(|object| is_control_plane_pod(object)) {
-        for container in pod.at.items_at("spec.containers") {
+        for container in pod.yaml.items_at("spec.containers") {
             let image = container.get("image");
             let version = image.and_then(YamlRef::text).and_then(version_from_image_tag);
             match (container.text_at("name"), version, image) {
@@ -22,7 +22,7 @@ pub(super) fn read_cluster_from_static_pods(objects: &[Object<'_>]) -> Cluster {
                     cluster.version = Some(Sourced::from_input(version, at.location()));
                 }
                 (Some("etcd"), Some(version), Some(at))
-                    if version.major >= MIN_ETCD_MAJOR
+                    if version.major >= MIN_ETCD_MAJOR_VERSION
                         && !cluster.settings.iter().any(|row| row.key == "etcd.version.from") =>
                 {
                     cluster.add_cluster_table_key(
@@ -36,18 +36,18 @@ pub(super) fn read_cluster_from_static_pods(objects: &[Object<'_>]) -> Cluster {
             flags::read_container_args(&mut cluster, container);
         }
     }
-    cluster.settings.cold_sort_by(|a, b| a.key.cmp(&b.key));
+    cluster.settings.dyn_sort_by(|a, b| a.key.cmp(&b.key));
     // If control-plane nodes differ in a flag, use the value of the first pod in name order.
     cluster.settings.dedup_by(|later, first| later.key == first.key);
     cluster
 }
 
-/// The lowest etcd major version. An image with a lower version is tagged with its distribution's Kubernetes version.
-const MIN_ETCD_MAJOR: u16 = 2;
+/// The lowest major version of etcd. An etcd image tag below it is the distribution's Kubernetes version, not etcd's.
+const MIN_ETCD_MAJOR_VERSION: u16 = 2;
 /// The control plane's components. A static pod is named after its component, and its mirror pod also after its node.
 const CONTROL_PLANE_COMPONENTS: [&str; 4] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd"];
-/// Other programs that installers run as static pods.
-const OTHER_STATIC_COMPONENTS: [&str; 2] = ["kube-proxy", "kube-vip"];
+/// Programs other than control-plane components that installers run as static pods.
+const NON_CONTROL_PLANE_STATIC_PODS: [&str; 2] = ["kube-proxy", "kube-vip"];
 
 fn is_named_after_component(pod: &Object<'_>, component: &str) -> bool {
     pod.name.strip_prefix(component).is_some_and(|rest| rest.is_empty() || rest.starts_with('-'))
@@ -74,15 +74,16 @@ pub(super) fn has_api_server(objects: &[Object<'_>]) -> bool {
 
 /// The names of the nodes that run an API server.
 pub(super) fn api_server_nodes<'a>(objects: &[Object<'a>]) -> BTreeSet<&'a str> {
-    objects.iter().filter(|object| is_api_server(object)).filter_map(|pod| pod.at.text_at("spec.nodeName")).collect()
+    objects.iter().filter(|object| is_api_server(object)).filter_map(|pod| pod.yaml.text_at("spec.nodeName")).collect()
 }
 
 /// Whether a kubelet runs a pod from a file: the object is a mirror pod, or the manifest of a well-known static pod.
 pub(in crate::import) fn is_static_pod(pod: &Object<'_>) -> bool {
     let is_from_file = matches!(pod.annotation("kubernetes.io/config.source"), Some("file" | "http"));
     let is_well_known = || {
-        let is_system = is_system_pod(pod, &CONTROL_PLANE_COMPONENTS) || is_system_pod(pod, &OTHER_STATIC_COMPONENTS);
-        is_system && pod.at.is_true_at("spec.hostNetwork")
+        let is_system =
+            is_system_pod(pod, &CONTROL_PLANE_COMPONENTS) || is_system_pod(pod, &NON_CONTROL_PLANE_STATIC_PODS);
+        is_system && pod.yaml.is_true_at("spec.hostNetwork")
     };
     let by_owner = pod.owner_kind_and_name().map_or_else(is_well_known, |(kind, _)| kind == "Node");
     pod.annotation("kubernetes.io/config.mirror").is_some() || is_from_file || by_owner
@@ -91,7 +92,7 @@ pub(in crate::import) fn is_static_pod(pod: &Object<'_>) -> bool {
 /// The millicores and MiB that a pod's containers request.
 pub(super) fn requested_millicores_and_mib(pod: &Object<'_>) -> (u32, u32) {
     let all = pod
-        .at
+        .yaml
         .items_at("spec.containers")
         .map(|container| parse_millicores_and_mib(container.get("resources.requests")));
     all.fold((0, 0), |(cpu, memory): (u32, u32), (more_cpu, more_memory)| {

@@ -19,8 +19,8 @@ pub(super) struct AddressRange {
     /// The range in CIDR notation, which identifies it.
     cidr: String,
     name: String,
-    usable: u64,
-    spot: Location,
+    usable_addresses: u64,
+    location: Location,
 }
 
 impl AddressRange {
@@ -37,15 +37,18 @@ impl AddressRange {
         (usable > 0).then(|| AddressRange {
             cidr: blocks.join(","),
             name: name.to_owned(),
-            usable,
-            spot: cidr_field.location(),
+            usable_addresses: usable,
+            location: cidr_field.location(),
         })
     }
 
     /// Reads an Azure subnet, in which some addresses are reserved.
     pub(super) fn from_azure_subnet(name: Option<&str>, cidr_field: YamlRef<'_>) -> Option<AddressRange> {
         let range = AddressRange::from_cidr_blocks(name.unwrap_or("nodes"), cidr_field)?;
-        Some(AddressRange { usable: range.usable.saturating_sub(AZURE_RESERVED_ADDRESSES), ..range })
+        Some(AddressRange {
+            usable_addresses: range.usable_addresses.saturating_sub(AZURE_RESERVED_ADDRESSES),
+            ..range
+        })
     }
 }
 
@@ -53,8 +56,8 @@ impl AddressRange {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum AddressesPerNode {
     Fixed(u64),
-    /// One for the node and one for each pod that it can run, as with Azure CNI in the node subnet. The maximum number
-    /// of pods is that of the live nodes unless it is given.
+    /// One IP address for the node and one per pod that it can run, as with Azure CNI in the node subnet. Holds the
+    /// maximum number of pods; `None` uses the maximum of the live nodes.
     NodeAndPods(Option<u32>),
 }
 
@@ -74,7 +77,7 @@ pub(in crate::import) fn build_subnet_toml_tables(cluster: &Cluster) -> Vec<Scen
     for (index, NodeGroupSubnet { range, .. }) in uses.iter().enumerate() {
         let is_in_range = |it: &&NodeGroupSubnet| it.range.cidr == range.cidr;
         let entry = |pool: &super::NodePool| {
-            let own = uses.iter().filter(is_in_range).find(|it| pool.group.as_ref() == Some(&it.group))?;
+            let own = uses.iter().filter(is_in_range).find(|it| pool.node_group_name.as_ref() == Some(&it.group))?;
             let live = pool.max_pods.as_ref().map(|max_pods| max_pods.value);
             let addresses = match own.per_node {
                 AddressesPerNode::Fixed(addresses) => addresses,
@@ -87,9 +90,9 @@ pub(in crate::import) fn build_subnet_toml_tables(cluster: &Cluster) -> Vec<Scen
             continue;
         }
         let mut table = ScenarioTable::new("[[subnet]]");
-        table.add_from_input("name", toml_string(&names.allocate_first_unused(&[&range.name])), range.spot);
-        table.add_from_input("addresses", range.usable, range.spot);
-        table.add_from_input("per_node", format!("{{ {} }}", per_node.join(", ")), range.spot);
+        table.add_from_input("name", toml_string(&names.allocate_first_unused(&[&range.name])), range.location);
+        table.add_from_input("addresses", range.usable_addresses, range.location);
+        table.add_from_input("per_node", format!("{{ {} }}", per_node.join(", ")), range.location);
         tables.push(table);
     }
     tables
@@ -98,19 +101,19 @@ pub(in crate::import) fn build_subnet_toml_tables(cluster: &Cluster) -> Vec<Scen
 /// Reads the node subnet of an AKS cluster that Cluster API manages. Source: cluster-api-provider-azure,
 /// AzureManagedControlPlane and AzureManagedMachinePool.
 pub(super) fn read_capz_managed_subnet(objects: &[Object<'_>]) -> Cluster {
-    let of_kind = |word: &'static str| objects.iter().filter(move |object| object.word == word);
+    let of_kind = |word: &'static str| objects.iter().filter(move |object| object.kind_name == word);
     let mut planes = of_kind("AzureManagedControlPlane");
     let (Some(plane), None) = (planes.next(), planes.next()) else { return Cluster::default() };
-    let name = plane.at.text_at("spec.virtualNetwork.subnet.name");
-    let block = plane.at.get("spec.virtualNetwork.subnet.cidrBlock");
+    let name = plane.yaml.text_at("spec.virtualNetwork.subnet.name");
+    let block = plane.yaml.get("spec.virtualNetwork.subnet.cidrBlock");
     let Some(range) = block.and_then(|at| AddressRange::from_azure_subnet(name, at)) else { return Cluster::default() };
-    let pods_share_subnet = plane.at.text_at("spec.networkPlugin").is_none_or(|plugin| plugin == "azure")
-        && plane.at.text_at("spec.networkPluginMode") != Some("overlay");
+    let pods_share_subnet = plane.yaml.text_at("spec.networkPlugin").is_none_or(|plugin| plugin == "azure")
+        && plane.yaml.text_at("spec.networkPluginMode") != Some("overlay");
     let subnet_use = |pool: &Object<'_>| {
-        let max_pods = pool.at.u64_at("spec.maxPods").and_then(|count| u32::try_from(count).ok());
+        let max_pods = pool.yaml.u64_at("spec.maxPods").and_then(|count| u32::try_from(count).ok());
         NodeGroupSubnet {
             range: range.clone(),
-            group: pool.at.text_at("spec.name").unwrap_or(pool.name).to_owned(),
+            group: pool.yaml.text_at("spec.name").unwrap_or(pool.name).to_owned(),
             per_node: if pods_share_subnet {
                 AddressesPerNode::NodeAndPods(max_pods)
             } else {
@@ -118,7 +121,7 @@ pub(super) fn read_capz_managed_subnet(objects: &[Object<'_>]) -> Cluster {
             },
         }
     };
-    let is_in_subnet = |pool: &&Object<'_>| pool.at.text_at("spec.subnetName").is_none_or(|own| Some(own) == name);
+    let is_in_subnet = |pool: &&Object<'_>| pool.yaml.text_at("spec.subnetName").is_none_or(|own| Some(own) == name);
     let subnet_uses = of_kind("AzureManagedMachinePool").filter(is_in_subnet).map(subnet_use).collect();
     Cluster { subnet_uses, ..Cluster::default() }
 }

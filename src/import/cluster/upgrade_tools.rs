@@ -8,15 +8,15 @@ use crate::import::tree::YamlRef;
 use crate::strategy::catalog;
 use crate::strategy::per_pool::can_combine_strategies;
 
-pub(super) const KARPENTER: &str = "karpenter-drift";
-pub(super) const EKS_AUTO_MODE: &str = "eks-auto";
+pub(super) const KARPENTER_STRATEGY_NAME: &str = "karpenter-drift";
+pub(super) const EKS_AUTO_STRATEGY_NAME: &str = "eks-auto";
 
 /// The longest duration that a strategy's setting accepts.
-const DURATION_MAX: Span = Span::mins(7 * 24 * 60);
+const MAX_STRATEGY_SETTING_DURATION: Span = Span::mins(7 * 24 * 60);
 
 impl NodePool {
     pub(in crate::import) fn upgrade_tool_name(&self) -> Option<&'static str> {
-        self.tool.as_ref().map(|tool| tool.name.value)
+        self.upgrade_tool.as_ref().map(|tool| tool.name.value)
     }
 
     /// Adds the upgrade setting `key` from the field at `yaml`, if there is one. `to_toml` formats its value as TOML.
@@ -26,17 +26,17 @@ impl NodePool {
         yaml: Option<YamlRef<'_>>,
         to_toml: impl Fn(YamlRef<'_>) -> Option<String>,
     ) {
-        let (Some(yaml), Some(tool)) = (yaml, &mut self.tool) else { return };
+        let (Some(yaml), Some(tool)) = (yaml, &mut self.upgrade_tool) else { return };
         match to_toml(yaml) {
             Some(value) => {
-                tool.rows.push(TomlLine { key: key.to_owned(), value, origin: Origin::Taken(yaml.location()) })
+                tool.setting_lines.push(TomlLine { key: key.to_owned(), value, origin: Origin::Taken(yaml.location()) })
             }
-            None => self.lost.push(UnsupportedField {
+            None => self.unsupported_fields.push(UnsupportedField {
                 field: format!("rolling update setting for `{key}`"),
                 reason: format!(
                     "the value is invalid or too large, so the default is used; set this pool's `strategy.{key}`"
                 ),
-                spot: yaml.location(),
+                location: yaml.location(),
             }),
         }
     }
@@ -46,14 +46,14 @@ impl NodePool {
 pub(super) fn toml_duration(yaml: YamlRef<'_>) -> Option<String> {
     let text = yaml.text()?;
     let written = if text.bytes().all(|byte| byte.is_ascii_digit()) { format!("{text}s") } else { text.to_owned() };
-    span(&written).ok().filter(|span| *span <= DURATION_MAX).map(|_| toml_string(&written))
+    span(&written).ok().filter(|span| *span <= MAX_STRATEGY_SETTING_DURATION).map(|_| toml_string(&written))
 }
 
 /// Whether two strategies are variants of one tool or belong to one provider.
-pub(in crate::import) fn share_tool_or_provider(strategy: &str, other_strategy: &str) -> bool {
+pub(in crate::import) fn strategies_share_tool_or_provider(strategy: &str, other_strategy: &str) -> bool {
     let are_kops = strategy.starts_with("kops") && other_strategy.starts_with("kops");
     let are_karpenter =
-        [strategy, other_strategy].iter().all(|name| name.starts_with("karpenter") || *name == EKS_AUTO_MODE);
+        [strategy, other_strategy].iter().all(|name| name.starts_with("karpenter") || *name == EKS_AUTO_STRATEGY_NAME);
     strategy == other_strategy
         || are_kops
         || are_karpenter
@@ -65,7 +65,7 @@ pub(in crate::import) fn share_tool_or_provider(strategy: &str, other_strategy: 
 pub(super) fn apply_pool_definitions(cluster: &mut Cluster, definitions: &[NodePool]) {
     let fits = |live: &NodePool, definition: &NodePool| match (live.upgrade_tool_name(), definition.upgrade_tool_name())
     {
-        (Some(own), Some(defined)) => share_tool_or_provider(own, defined),
+        (Some(own), Some(defined)) => strategies_share_tool_or_provider(own, defined),
         (None, defined) => defined.is_some(),
         (Some(_), None) => false,
     };
@@ -74,24 +74,30 @@ pub(super) fn apply_pool_definitions(cluster: &mut Cluster, definitions: &[NodeP
     for (position, live) in cluster.pools.iter_mut().enumerate() {
         let candidates =
             definitions.iter().enumerate().filter(|(_, it)| fits(live, it) && is_definition_of_live_pool(it, live));
-        match candidates.max_by_key(|(_, definition)| definition.group.as_ref().map(String::len)) {
+        match candidates.max_by_key(|(_, definition)| definition.node_group_name.as_ref().map(String::len)) {
             Some((index, definition)) => {
-                live.tool.clone_from(&definition.tool);
-                live.lost.extend(definition.lost.iter().filter(|lost| lost.field.starts_with("rolling")).cloned());
+                live.upgrade_tool.clone_from(&definition.upgrade_tool);
+                live.unsupported_fields.extend(
+                    definition.unsupported_fields.iter().filter(|lost| lost.field.starts_with("rolling")).cloned(),
+                );
                 is_adopted[index] = true;
             }
             None => undefined.push(position),
         }
     }
     for (definition, _) in definitions.iter().zip(is_adopted).filter(|(_, is_adopted)| !is_adopted) {
-        let has_settings = definition.tool.as_ref().is_some_and(|tool| !tool.rows.is_empty());
+        let has_settings = definition.upgrade_tool.as_ref().is_some_and(|tool| !tool.setting_lines.is_empty());
         let may_have_nodes = has_settings && undefined.iter().any(|live| fits(&cluster.pools[*live], definition));
-        if let Some(spot) = definition.named.filter(|_| may_have_nodes) {
+        if let Some(spot) = definition.defined_at.filter(|_| may_have_nodes) {
             let reason = format!(
                 "no Node is labelled as a member of node group {}; set `strategy` for its node pool",
                 definition.name
             );
-            cluster.lost.push(UnsupportedField { field: "rolling update settings".to_owned(), reason, spot });
+            cluster.unsupported_fields.push(UnsupportedField {
+                field: "rolling update settings".to_owned(),
+                reason,
+                location: spot,
+            });
         }
     }
 }
@@ -99,7 +105,7 @@ pub(super) fn apply_pool_definitions(cluster: &mut Cluster, definitions: &[NodeP
 /// Whether `definition` defines the live node pool. Cluster API nodes name their MachineSet, which has the name of its
 /// definition between a prefix and a hash.
 fn is_definition_of_live_pool(definition: &NodePool, live: &NodePool) -> bool {
-    let (Some(defined), Some(group)) = (&definition.group, &live.group) else { return false };
+    let (Some(defined), Some(group)) = (&definition.node_group_name, &live.node_group_name) else { return false };
     defined == group
         || definition.upgrade_tool_name() == Some("cluster-api")
             && format!("-{group}-").contains(&format!("-{defined}-"))
@@ -108,13 +114,15 @@ fn is_definition_of_live_pool(definition: &NodePool, live: &NodePool) -> bool {
 /// Returns the cluster's upgrade tool, which is that of the largest node pool. Karpenter and EKS Auto Mode run
 /// alongside other tools, so they count only if they manage all pools.
 pub(super) fn strategy_of_largest_pool(pools: &[NodePool]) -> Option<UpgradeTool> {
-    let is_karpenters = |pool: &&NodePool| matches!(pool.upgrade_tool_name(), Some(KARPENTER | EKS_AUTO_MODE));
+    let is_karpenters =
+        |pool: &&NodePool| matches!(pool.upgrade_tool_name(), Some(KARPENTER_STRATEGY_NAME | EKS_AUTO_STRATEGY_NAME));
     let has_others = !pools.iter().all(|pool| is_karpenters(&pool));
-    let candidates = pools.iter().filter(|pool| pool.tool.is_some() && !(has_others && is_karpenters(pool)));
-    let size =
-        |pool: &&NodePool| (pool.upgrade_tool_name() != Some(KARPENTER), pool.count.as_ref().map(|count| count.value));
-    let tool = candidates.rev().max_by_key(size)?.tool.as_ref()?;
-    Some(UpgradeTool { name: tool.name.clone(), rows: Vec::new() })
+    let candidates = pools.iter().filter(|pool| pool.upgrade_tool.is_some() && !(has_others && is_karpenters(pool)));
+    let size = |pool: &&NodePool| {
+        (pool.upgrade_tool_name() != Some(KARPENTER_STRATEGY_NAME), pool.count.as_ref().map(|count| count.value))
+    };
+    let tool = candidates.rev().max_by_key(size)?.upgrade_tool.as_ref()?;
+    Some(UpgradeTool { name: tool.name.clone(), setting_lines: Vec::new() })
 }
 
 /// Replaces managed-provider strategies in a cluster with a self-hosted control plane, whatever its node labels
@@ -122,7 +130,7 @@ pub(super) fn strategy_of_largest_pool(pools: &[NodePool]) -> Option<UpgradeTool
 pub(super) fn replace_cloud_managed_strategies(cluster: &mut Cluster) {
     let is_managed = |name: &str| catalog::find(name).is_ok_and(|strategy| strategy.hides_etcd);
     for pool in &mut cluster.pools {
-        pool.tool.take_if(|tool| tool.name.value != KARPENTER && is_managed(tool.name.value));
+        pool.upgrade_tool.take_if(|tool| tool.name.value != KARPENTER_STRATEGY_NAME && is_managed(tool.name.value));
     }
     if cluster.strategy.as_ref().is_none_or(|strategy| is_managed(strategy.name.value)) {
         let reason = "the control plane is self-hosted, and the input names no upgrade tool; change with --strategy";

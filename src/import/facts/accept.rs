@@ -9,7 +9,7 @@ use crate::import::message::Message;
 use crate::import::tables::{ScenarioTable, toml_string};
 
 /// The id prefixes of the findings that can be accepted.
-const FINDING_KINDS: [&str; 3] = ["blocks", "outage", "errors"];
+const ACCEPTABLE_FINDING_ID_PREFIXES: [&str; 3] = ["blocks", "outage", "errors"];
 
 impl FactsFile {
     /// Sets `accept` in the scenario's top-level table. `workloads` are given as `NAMESPACE/NAME`.
@@ -22,11 +22,12 @@ impl FactsFile {
         gaps: &[ReportedUnsimulatedInput],
         workloads: &[String],
     ) -> Vec<Message> {
-        let Some(first) = self.accepted.first() else { return Vec::new() };
-        let findings = workloads.iter().flat_map(|name| FINDING_KINDS.map(|kind| format!("{kind}:{name}")));
+        let Some(first) = self.accepted_issues.first() else { return Vec::new() };
+        let findings =
+            workloads.iter().flat_map(|name| ACCEPTABLE_FINDING_ID_PREFIXES.map(|kind| format!("{kind}:{name}")));
         let known: BTreeSet<String> = gaps.iter().map(|gap| gap.id.clone()).chain(findings).collect();
         let (mut lines, mut warnings) = (String::new(), Vec::new());
-        for entry in &self.accepted {
+        for entry in &self.accepted_issues {
             if known.contains(&entry.id) {
                 lines += &format!("  {},  # {}\n", toml_string(&entry.id), escaped(&entry.reason));
                 continue;
@@ -34,20 +35,21 @@ impl FactsFile {
             // Suggest a finding's id as a correction only if it has the same prefix as the `[accept]` entry. Otherwise
             // the entry may name unsimulated input that has since been fixed.
             let kind = entry.id.split(':').next();
-            let is_finding = |id: &str| FINDING_KINDS.iter().any(|kind| id.split(':').next() == Some(kind));
+            let is_finding =
+                |id: &str| ACCEPTABLE_FINDING_ID_PREFIXES.iter().any(|kind| id.split(':').next() == Some(kind));
             let similar = known.iter().map(String::as_str).filter(|id| id.split(':').next() == kind || !is_finding(id));
             let help = did_you_mean_hint(&entry.id, similar).unwrap_or_else(|| {
                 format!(
                     "remove the entry, or use the id of a gap or of a finding (KIND:NAMESPACE/NAME, where KIND is one \
                      of {})",
-                    FINDING_KINDS.join(", ")
+                    ACCEPTABLE_FINDING_ID_PREFIXES.join(", ")
                 )
             });
             let text = format!("\"{}\" matches no gap or workload of the input, so it accepts nothing", entry.id);
-            warnings.push(self.unused_entry_warning(entry.spot, text, help));
+            warnings.push(self.unused_entry_warning(entry.location, text, help));
         }
         if !lines.is_empty() {
-            top_level_table.add_from_input("accept", format!("[\n{lines}]"), first.spot);
+            top_level_table.add_from_input("accept", format!("[\n{lines}]"), first.location);
         }
         warnings
     }

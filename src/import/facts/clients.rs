@@ -8,34 +8,38 @@ use crate::import::message::Message;
 use crate::import::naming::UniqueNameAllocator;
 use crate::import::tables::{Origin, TomlLine, toml_string};
 
-const TRAFFIC: &str = "traffic.";
+const TRAFFIC_KEY_PREFIX: &str = "traffic.";
 /// The `from` value of clients that run inside the cluster but not in an imported workload.
-const CLIENT_POOL: &str = "pool:clients";
+const IN_CLUSTER_CLIENT_POOL_REF: &str = "pool:clients";
 
 /// A group of simulated clients, with one TOML line per key so that each value records its own source.
 struct ClientGroup {
     name: String,
-    rows: Vec<TomlLine>,
+    lines: Vec<TomlLine>,
 }
 
 impl ClientGroup {
     /// Creates a client group that only the facts file mentions.
     fn new(name: String, client_location: &str, origin: Origin) -> ClientGroup {
-        let mut group = ClientGroup { name, rows: Vec::new() };
+        let mut group = ClientGroup { name, lines: Vec::new() };
         group.set_toml_key("from", toml_string(client_location), origin);
-        group.set_toml_key("rps", clients::RPS.to_string(), Origin::assumed("the facts file gives no request rate"));
+        group.set_toml_key(
+            "rps",
+            clients::ASSUMED_CLIENT_RPS.to_string(),
+            Origin::assumed("the facts file gives no request rate"),
+        );
         group
     }
 
     /// Splits the scenario line `traffic.NAME = { ... }` into one line per key.
     fn from_toml_line(row: &TomlLine) -> Option<ClientGroup> {
-        let name = row.key.strip_prefix(TRAFFIC)?.to_owned();
+        let name = row.key.strip_prefix(TRAFFIC_KEY_PREFIX)?.to_owned();
         let mut sources = Sources::new();
         let id = sources.add("row", &format!("row = {}", row.value));
         let ValueKind::Table(table) = parse(&sources, id, &Diagnostics::new()).entries.pop()?.1.kind else {
             return None;
         };
-        let mut group = ClientGroup { name, rows: Vec::new() };
+        let mut group = ClientGroup { name, lines: Vec::new() };
         table
             .entries
             .iter()
@@ -44,12 +48,12 @@ impl ClientGroup {
     }
 
     fn line_with_key(&self, key: &str) -> Option<&TomlLine> {
-        self.rows.iter().find(|row| row.key == key)
+        self.lines.iter().find(|row| row.key == key)
     }
 
     fn set_toml_key(&mut self, key: &str, value: String, origin: Origin) {
-        self.rows.retain(|row| row.key != key);
-        self.rows.push(TomlLine { key: key.to_owned(), value, origin });
+        self.lines.retain(|row| row.key != key);
+        self.lines.push(TomlLine { key: key.to_owned(), value, origin });
     }
 
     fn override_with_line(&mut self, line: &TomlLine) {
@@ -72,7 +76,7 @@ impl ClientGroup {
             ),
             Some(row) if row.value == toml_string("new") => {}
             Some(row) => {
-                self.rows.retain(|row| row.key != "dns_queries");
+                self.lines.retain(|row| row.key != "dns_queries");
                 self.set_toml_key("connections", toml_string("kept-alive"), row.origin);
                 self.set_toml_key(
                     "pool",
@@ -88,8 +92,8 @@ impl ClientGroup {
                 }
             }
         }
-        let ClientGroup { name, rows } = self;
-        rows.into_iter().map(move |row| TomlLine { key: format!("{TRAFFIC}{name}.{}", row.key), ..row })
+        let ClientGroup { name, lines: rows } = self;
+        rows.into_iter().map(move |row| TomlLine { key: format!("{TRAFFIC_KEY_PREFIX}{name}.{}", row.key), ..row })
     }
 }
 
@@ -99,13 +103,14 @@ impl FactsByWorkload<'_> {
     pub(in crate::import) fn apply_client_overrides(&self, apps: &mut [App<'_>], messages: &mut Vec<Message>) -> bool {
         let mut needs_pool = false;
         for (index, entry) in &self.entries {
-            if entry.own.clients.is_empty() && entry.callers.is_empty() {
+            if entry.overrides.client_settings.is_empty() && entry.callers.is_empty() {
                 continue;
             }
             let groups = client_groups_with_overrides(&apps[*index], entry, apps);
             let mut involved = entry.callers.keys().chain([index]).map(|index| &apps[*index]);
-            let mut warn =
-                |text: String, help| messages.push(self.facts.unused_entry_warning(entry.own.name.spot, text, help));
+            let mut warn = |text: String, help| {
+                messages.push(self.facts.unused_entry_warning(entry.overrides.name.location, text, help))
+            };
             if let Some(app) = involved.find(|app| !live::has_ready_pod(app)) {
                 let text = format!(
                     "{} has no Ready pod before the upgrade, so it has no requests",
@@ -123,12 +128,13 @@ impl FactsByWorkload<'_> {
             if !live::has_ready_pod(app) {
                 continue;
             }
-            app.table.rows.retain(|row| !row.key.starts_with(TRAFFIC));
+            app.table.lines.retain(|row| !row.key.starts_with(TRAFFIC_KEY_PREFIX));
             let sends =
                 |group: &ClientGroup| group.line_with_key("rps").is_some_and(|row| row.value.parse() != Ok(0.0));
             for group in groups.into_iter().filter(sends) {
-                needs_pool |= group.line_with_key("from").is_some_and(|row| row.value == toml_string(CLIENT_POOL));
-                app.table.rows.extend(group.into_toml_lines());
+                needs_pool |=
+                    group.line_with_key("from").is_some_and(|row| row.value == toml_string(IN_CLUSTER_CLIENT_POOL_REF));
+                app.table.lines.extend(group.into_toml_lines());
                 app.table.hint = None;
             }
         }
@@ -142,15 +148,19 @@ fn client_groups_with_overrides(
     entry: &ResolvedWorkloadFacts<'_>,
     apps: &[App<'_>],
 ) -> Vec<ClientGroup> {
-    let mut groups: Vec<ClientGroup> = app.table.rows.iter().filter_map(ClientGroup::from_toml_line).collect();
+    let mut groups: Vec<ClientGroup> = app.table.lines.iter().filter_map(ClientGroup::from_toml_line).collect();
     let mut names =
         UniqueNameAllocator::with_reserved(&groups.iter().map(|group| group.name.as_str()).collect::<Vec<_>>());
-    let stated = Origin::Taken(entry.own.name.spot);
+    let stated = Origin::Taken(entry.overrides.name.location);
     let (rate, behaviour): (Vec<&TomlLine>, Vec<&TomlLine>) =
-        entry.own.clients.iter().partition(|row| row.key == "rps");
+        entry.overrides.client_settings.iter().partition(|row| row.key == "rps");
     if let Some(rate) = rate.first() {
         if groups.iter().all(|group| group.calling_workload_name().is_some()) {
-            groups.push(ClientGroup::new(names.allocate_first_unused(&["users"]), CLIENT_POOL, stated.clone()));
+            groups.push(ClientGroup::new(
+                names.allocate_first_unused(&["users"]),
+                IN_CLUSTER_CLIENT_POOL_REF,
+                stated.clone(),
+            ));
         }
         split_rate_evenly(rate, groups.iter_mut().filter(|group| group.calling_workload_name().is_none()).collect());
     }

@@ -25,11 +25,11 @@ pub const FACTS_FILE: &str = "rollproof-facts.toml";
 /// The contents of a valid facts file, in which users give values that manifests lack, as scenario keys and values.
 #[derive(Clone, Debug, Default)]
 pub(super) struct FactsFile {
-    /// The path as the user wrote it. Empty if there is no facts file.
+    /// The facts file's path as the user wrote it. Empty if there is no facts file.
     pub(super) file: String,
     workloads: Vec<WorkloadOverrides>,
     objective: Vec<TomlLine>,
-    accepted: Vec<AcceptedIssueEntry>,
+    accepted_issues: Vec<AcceptedIssueEntry>,
 }
 
 /// A `[workload."NAMESPACE/NAME"]` table of the facts file.
@@ -37,10 +37,10 @@ pub(super) struct FactsFile {
 struct WorkloadOverrides {
     name: WorkloadRef,
     /// User-supplied values for the workload's process, such as `start_up` and `on_sigterm`.
-    process: Vec<TomlLine>,
+    process_settings: Vec<TomlLine>,
     /// User-supplied values for the workload's clients. `rps` applies only to clients that are not workloads; the other
     /// keys also apply to calling workloads.
-    clients: Vec<TomlLine>,
+    client_settings: Vec<TomlLine>,
     callers: Vec<CallerOverrides>,
 }
 
@@ -48,14 +48,14 @@ struct WorkloadOverrides {
 #[derive(Clone, Debug)]
 struct CallerOverrides {
     name: WorkloadRef,
-    rows: Vec<TomlLine>,
+    lines: Vec<TomlLine>,
 }
 
 /// A reference to a workload: `NAMESPACE/NAME` or `KIND NAMESPACE/NAME`.
 #[derive(Clone, Debug)]
 struct WorkloadRef {
     text: String,
-    spot: Location,
+    location: Location,
 }
 
 /// An entry of the facts file's `[accept]` table: the id of an accepted finding or piece of unsimulated input, and the
@@ -64,14 +64,14 @@ struct WorkloadRef {
 struct AcceptedIssueEntry {
     id: String,
     reason: String,
-    spot: Location,
+    location: Location,
 }
 
 impl FactsFile {
     /// Returns the `[objective]` table, if the facts file has one.
     pub(super) fn objective_toml_table(&self) -> Option<ScenarioTable> {
         (!self.objective.is_empty())
-            .then(|| ScenarioTable { rows: self.objective.clone(), ..ScenarioTable::new("[objective]") })
+            .then(|| ScenarioTable { lines: self.objective.clone(), ..ScenarioTable::new("[objective]") })
     }
 
     fn format_location(&self, location: Location) -> String {
@@ -125,8 +125,8 @@ impl Files {
     pub fn with_facts(mut self, name: &str, text: &str) -> Result<Files, Unusable> {
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
         let id = sources.add(name, text);
-        self.facts = parse::parse_facts_file(&sources, Some(id), &problems, self.names.len() as u32)?;
-        self.names.push(name.to_owned());
+        self.facts = parse::parse_facts_file(&sources, Some(id), &problems, self.file_names.len() as u32)?;
+        self.file_names.push(name.to_owned());
         Ok(self)
     }
 }
@@ -135,10 +135,10 @@ impl Files {
 pub(super) fn read_facts_file(files: Result<Files, Unusable>, path: &Path) -> Result<Files, Unusable> {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let id = sources.read(path, &problems);
-    let index = files.as_ref().map_or(0, |files| files.names.len() as u32);
+    let index = files.as_ref().map_or(0, |files| files.file_names.len() as u32);
     match (files, parse::parse_facts_file(&sources, id, &problems, index)) {
         (Ok(mut files), Ok(facts)) => {
-            files.names.push(facts.file.clone());
+            files.file_names.push(facts.file.clone());
             files.facts = facts;
             Ok(files)
         }

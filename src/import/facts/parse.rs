@@ -9,19 +9,19 @@ use crate::import::message::Unusable;
 use crate::import::tables::{Origin, TomlLine};
 use crate::import::tree::Location;
 use crate::observe::laws;
-use crate::world::spec::{REPLICATION_KEYS, WorkloadRole};
+use crate::world::spec::{REPLICATION_SETTINGS_SCHEMA, WorkloadRole};
 
-/// The version of the file format.
+/// The version of the facts file format.
 const SCHEMA_VERSION: u32 = 1;
-/// The value that removes a limit from the objective.
-const NO_LIMIT: &str = "any";
+/// The value that disables a limit in the facts file's `[objective]` table.
+const NO_LIMIT_KEYWORD: &str = "any";
 
 /// The values that a key of the facts file accepts: a subset of what the same key accepts in a scenario.
 #[derive(Clone, Copy, Debug)]
 enum ValueType {
     Choice(&'static [&'static str]),
     Role,
-    Flag,
+    Bool,
     Rate,
     Count {
         max: u64,
@@ -31,41 +31,42 @@ enum ValueType {
     },
     Distribution,
     Invariants,
-    /// A value of the inner type, or [`NO_LIMIT`] for no limit.
-    Limit(&'static ValueType),
+    /// A value of the inner type, or [`NO_LIMIT_KEYWORD`] for no limit.
+    OrUnlimited(&'static ValueType),
 }
 
-const DURATION: ValueType = ValueType::Duration { min: Span::ZERO };
-const POSITIVE_DURATION: ValueType = ValueType::Duration { min: Span::millis(1) };
-const COUNT_LIMIT: ValueType = ValueType::Limit(&ValueType::Count { max: i64::MAX as u64 });
+const DURATION_TYPE: ValueType = ValueType::Duration { min: Span::ZERO };
+const POSITIVE_DURATION_TYPE: ValueType = ValueType::Duration { min: Span::millis(1) };
+const COUNT_LIMIT_TYPE: ValueType = ValueType::OrUnlimited(&ValueType::Count { max: i64::MAX as u64 });
 
-const PROCESS_KEYS: &[(&str, ValueType)] = &[
+const START_AND_STOP_SETTING_TYPES: &[(&str, ValueType)] = &[
     ("role", ValueType::Role),
     ("start_up", ValueType::Distribution),
     ("on_sigterm", ValueType::Choice(&["exit", "close-idle", "drain", "ignore"])),
-    ("pre_stop", DURATION),
+    ("pre_stop", DURATION_TYPE),
     ("latency", ValueType::Distribution),
     ("image_pull", ValueType::Distribution),
-    ("max_exposed", DURATION),
+    ("max_exposed", DURATION_TYPE),
 ];
-const CLIENT_KEYS: &[(&str, ValueType)] = &[
+const CLIENT_SETTING_TYPES: &[(&str, ValueType)] = &[
     ("rps", ValueType::Rate),
     ("connections", ValueType::Choice(&["new", "keep-alive", "kept-alive"])),
-    ("idempotent", ValueType::Flag),
+    ("idempotent", ValueType::Bool),
     ("retries", ValueType::Count { max: 100 }),
-    ("timeout", POSITIVE_DURATION),
+    ("timeout", POSITIVE_DURATION_TYPE),
 ];
-const OBJECTIVE_KEYS: &[(&str, ValueType)] = &[
+const OBJECTIVE_SETTING_TYPES: &[(&str, ValueType)] = &[
     ("completion", ValueType::Choice(&["must-complete", "may-stop-safely"])),
-    ("max_lost", COUNT_LIMIT),
-    ("max_exposed", ValueType::Limit(&DURATION)),
-    ("quorum_breaks", COUNT_LIMIT),
-    ("max_api_gap", ValueType::Limit(&DURATION)),
-    ("max_api_degraded", ValueType::Limit(&DURATION)),
+    ("max_lost", COUNT_LIMIT_TYPE),
+    ("max_exposed", ValueType::OrUnlimited(&DURATION_TYPE)),
+    ("quorum_breaks", COUNT_LIMIT_TYPE),
+    ("max_api_gap", ValueType::OrUnlimited(&DURATION_TYPE)),
+    ("max_api_degraded", ValueType::OrUnlimited(&DURATION_TYPE)),
     ("laws", ValueType::Invariants),
 ];
 /// The keys of `[objective]` that `[objective.faults.N]` does not have.
-const TOP_LEVEL_OBJECTIVE_KEYS: &[(&str, ValueType)] = &[("max_duration", ValueType::Limit(&POSITIVE_DURATION))];
+const TOP_LEVEL_OBJECTIVE_KEYS: &[(&str, ValueType)] =
+    &[("max_duration", ValueType::OrUnlimited(&POSITIVE_DURATION_TYPE))];
 
 impl ValueType {
     /// Reports a value that does not have this type.
@@ -76,7 +77,7 @@ impl ValueType {
         match self {
             ValueType::Choice(names) => choice(item, &mut names.iter().copied()),
             ValueType::Role => _ = item.choice(&WorkloadRole::choices()),
-            ValueType::Flag => _ = item.bool(),
+            ValueType::Bool => _ = item.bool(),
             ValueType::Rate => _ = item.rate(),
             ValueType::Count { max } => _ = item.u64(0..=max),
             ValueType::Duration { min } => _ = item.span_within(min..=LONGEST),
@@ -84,8 +85,8 @@ impl ValueType {
             ValueType::Invariants => {
                 item.items().iter().for_each(|name| choice(name, &mut laws::CATALOG.iter().map(laws::Law::name)));
             }
-            ValueType::Limit(_) if item.is_string() && item.string() == Some(NO_LIMIT) => {}
-            ValueType::Limit(inner) => inner.report_type_mismatch(item),
+            ValueType::OrUnlimited(_) if item.is_string() && item.string() == Some(NO_LIMIT_KEYWORD) => {}
+            ValueType::OrUnlimited(inner) => inner.report_type_mismatch(item),
         }
     }
 }
@@ -100,14 +101,14 @@ pub(super) fn parse_facts_file(
     let facts = id.map(|id| {
         let line_ends = sources.text(id).match_indices('\n').map(|(at, _)| at).collect();
         let root = parse(sources, id, problems);
-        let facts = FactsParser { file: file_index, line_ends, problems }.parse_root(Reader::new(&root, problems));
+        let facts = FactsParser { file_index, line_ends, problems }.parse_root(Reader::new(&root, problems));
         FactsFile { file: sources.get(id).map(|source| source.name.clone()).unwrap_or_default(), ..facts }
     });
     facts.filter(|_| !problems.has_errors()).ok_or_else(|| Unusable::from_diagnostics(sources, problems))
 }
 
 struct FactsParser<'p> {
-    file: u32,
+    file_index: u32,
     /// The byte offset of each line break.
     line_ends: Vec<usize>,
     problems: &'p Diagnostics,
@@ -116,7 +117,7 @@ struct FactsParser<'p> {
 impl FactsParser<'_> {
     fn location(&self, place: Place) -> Location {
         let offset = if let Place::At(_, span) = place { span.start } else { 0 };
-        Location { file: self.file, line: self.line_ends.partition_point(|end| *end < offset) as u32 + 1 }
+        Location { file: self.file_index, line: self.line_ends.partition_point(|end| *end < offset) as u32 + 1 }
     }
 
     fn report_error(&self, place: Place, text: String, help: &str) {
@@ -132,7 +133,7 @@ impl FactsParser<'_> {
             file: String::new(),
             workloads: workloads.iter().filter_map(|(key, item)| self.parse_workload(key, item)).collect(),
             objective: objective.unwrap_or_default(),
-            accepted: accept.iter().filter_map(|(key, item)| self.parse_accept_entry(key, item)).collect(),
+            accepted_issues: accept.iter().filter_map(|(key, item)| self.parse_accept_entry(key, item)).collect(),
         }
     }
 
@@ -157,13 +158,13 @@ impl FactsParser<'_> {
                         [workload.\"shop/web\"]; a manifest without a namespace is in `default`";
             self.report_error(key.place, format!("`{}` does not name a workload", key.name), help);
         }
-        is_valid.then(|| WorkloadRef { text: key.name.clone(), spot: self.location(key.place) })
+        is_valid.then(|| WorkloadRef { text: key.name.clone(), location: self.location(key.place) })
     }
 
     fn parse_workload(&self, key: &Key, item: &Item<'_>) -> Option<WorkloadOverrides> {
         let name = self.parse_workload_ref(key)?;
         let mut reader = item.table()?;
-        let mut process = self.parse_keys_to_toml_lines(&mut reader, PROCESS_KEYS);
+        let mut process = self.parse_keys_to_toml_lines(&mut reader, START_AND_STOP_SETTING_TYPES);
         process.extend(reader.optional("replication").table().into_iter().flat_map(|it| self.parse_replication(it)));
         let clients = self.parse_client_settings(&mut reader, &[]);
         let caller = |(key, item): &(&Key, Item<'_>)| {
@@ -171,16 +172,16 @@ impl FactsParser<'_> {
             let mut reader = item.table()?;
             let rows = self.parse_client_settings(&mut reader, &clients);
             reader.finish();
-            Some(CallerOverrides { name, rows })
+            Some(CallerOverrides { name, lines: rows })
         };
         let callers = reader.optional("callers").entries().iter().filter_map(caller).collect();
         reader.finish();
-        Some(WorkloadOverrides { name, process, clients, callers })
+        Some(WorkloadOverrides { name, process_settings: process, client_settings: clients, callers })
     }
 
     /// Reads a workload's `replication` table, which has the same settings as in a scenario.
     fn parse_replication(&self, mut reader: Reader<'_>) -> Vec<TomlLine> {
-        let values = crate::config::read(&REPLICATION_KEYS, &mut reader);
+        let values = crate::config::read(&REPLICATION_SETTINGS_SCHEMA, &mut reader);
         let row = |(key, value): (&str, &str)| TomlLine {
             key: format!("replication.{key}"),
             value: value.to_owned(),
@@ -193,7 +194,7 @@ impl FactsParser<'_> {
 
     /// Reads the client keys of a workload or caller table. `inherited` are the keys and values of the enclosing table.
     fn parse_client_settings(&self, reader: &mut Reader<'_>, inherited: &[TomlLine]) -> Vec<TomlLine> {
-        let rows = self.parse_keys_to_toml_lines(reader, CLIENT_KEYS);
+        let rows = self.parse_keys_to_toml_lines(reader, CLIENT_SETTING_TYPES);
         let has = |rows: &[TomlLine], key: &str| rows.iter().any(|row| row.key == key);
         if has(&rows, "idempotent") && !has(&rows, "connections") && !has(inherited, "connections") {
             let text = "`idempotent` needs `connections`, because it concerns keep-alive connections".to_owned();
@@ -207,14 +208,14 @@ impl FactsParser<'_> {
     }
 
     fn parse_objective(&self, mut reader: Reader<'_>) -> Vec<TomlLine> {
-        let mut rows = self.parse_keys_to_toml_lines(&mut reader, OBJECTIVE_KEYS);
+        let mut rows = self.parse_keys_to_toml_lines(&mut reader, OBJECTIVE_SETTING_TYPES);
         rows.extend(self.parse_keys_to_toml_lines(&mut reader, TOP_LEVEL_OBJECTIVE_KEYS));
         for (key, item) in reader.optional("faults").entries() {
             if !matches!(key.name.as_bytes(), [b'1'..=b'9']) {
                 let help = "use a number from 1 to 9, as in [objective.faults.1]";
                 self.report_error(key.place, format!("`{}` is not a number of faults", key.name), help);
             } else if let Some(mut reader) = item.table() {
-                let own = self.parse_keys_to_toml_lines(&mut reader, OBJECTIVE_KEYS).into_iter();
+                let own = self.parse_keys_to_toml_lines(&mut reader, OBJECTIVE_SETTING_TYPES).into_iter();
                 rows.extend(own.map(|row| TomlLine { key: format!("faults.{}.{}", key.name, row.key), ..row }));
                 reader.finish();
             }
@@ -229,6 +230,10 @@ impl FactsParser<'_> {
             let help = "write \"ID\" = \"REASON\", with both in quotes";
             self.report_error(key.place, format!("accepting `{}` needs a reason", key.name), help);
         }
-        Some(AcceptedIssueEntry { id: key.name.clone(), reason: reason?.to_owned(), spot: self.location(key.place) })
+        Some(AcceptedIssueEntry {
+            id: key.name.clone(),
+            reason: reason?.to_owned(),
+            location: self.location(key.place),
+        })
     }
 }

@@ -16,7 +16,7 @@ pub(in crate::import) struct FactsByWorkload<'f> {
 
 /// The values that the user's facts file gives for one workload.
 pub(super) struct ResolvedWorkloadFacts<'f> {
-    pub(super) own: &'f WorkloadOverrides,
+    pub(super) overrides: &'f WorkloadOverrides,
     /// The scenario keys and values for each caller, by the index of the calling workload.
     pub(super) callers: BTreeMap<usize, &'f [TomlLine]>,
 }
@@ -38,7 +38,7 @@ impl WorkloadNameResolver<'_> {
         taken: &BTreeMap<usize, T>,
     ) -> Option<usize> {
         let error = |text: String, help: String| {
-            Message::error(code::AMBIGUOUS_FACT, self.facts.format_location(name.spot), text).with_help(help)
+            Message::error(code::AMBIGUOUS_FACT, self.facts.format_location(name.location), text).with_help(help)
         };
         let message = match self.indexes.get(&name.text).map_or(&[][..], Vec::as_slice) {
             [index] if !taken.contains_key(index) => return Some(*index),
@@ -51,7 +51,7 @@ impl WorkloadNameResolver<'_> {
                 let help = did_you_mean_hint(&name.text, names.map(String::as_str))
                     .unwrap_or_else(|| "correct the name, or remove the entry if the workload is gone".to_owned());
                 let text = format!("the input has no workload \"{}\", so these facts are not used", name.text);
-                self.facts.unused_entry_warning(name.spot, text, help)
+                self.facts.unused_entry_warning(name.location, text, help)
             }
             several => {
                 let names: Vec<String> =
@@ -66,7 +66,7 @@ impl WorkloadNameResolver<'_> {
 
 /// Formats a workload as `KIND NAMESPACE/NAME`.
 pub(super) fn kind_and_namespaced_name(app: &App<'_>) -> String {
-    format!("{} {}/{}", app.object.word, app.object.namespace, app.object.name)
+    format!("{} {}/{}", app.object.kind_name, app.object.namespace, app.object.name)
 }
 
 impl<'f> FactsByWorkload<'f> {
@@ -87,9 +87,9 @@ impl<'f> FactsByWorkload<'f> {
             let mut callers = BTreeMap::new();
             for caller in &own.callers {
                 let index = resolver.resolve_workload_index(&caller.name, apps, &callers);
-                callers.extend(index.map(|index| (index, caller.rows.as_slice())));
+                callers.extend(index.map(|index| (index, caller.lines.as_slice())));
             }
-            entries.insert(index, ResolvedWorkloadFacts { own, callers });
+            entries.insert(index, ResolvedWorkloadFacts { overrides: own, callers });
         }
         FactsByWorkload { facts, entries }
     }
@@ -98,9 +98,9 @@ impl<'f> FactsByWorkload<'f> {
     pub(in crate::import) fn apply_start_and_stop_overrides(&self, apps: &mut [App<'_>], messages: &mut Vec<Message>) {
         for (index, entry) in &self.entries {
             let app = &mut apps[*index];
-            for fact in &entry.own.process {
-                let existing = app.table.rows.iter().position(|row| row.key == fact.key);
-                let is_assumed = existing.is_some_and(|at| matches!(app.table.rows[at].origin, Origin::Guessed(_)));
+            for fact in &entry.overrides.process_settings {
+                let existing = app.table.lines.iter().position(|row| row.key == fact.key);
+                let is_assumed = existing.is_some_and(|at| matches!(app.table.lines[at].origin, Origin::Guessed(_)));
                 match existing {
                     // A user-supplied `pre_stop` replaces only an assumed duration. Otherwise it would hide that the
                     // manifest's hook was changed or removed.
@@ -110,10 +110,10 @@ impl<'f> FactsByWorkload<'f> {
                             kind_and_namespaced_name(app)
                         );
                         let help = "remove `pre_stop`; to change the delay, edit the hook in the manifest";
-                        messages.push(self.facts.unused_entry_warning(entry.own.name.spot, text, help));
+                        messages.push(self.facts.unused_entry_warning(entry.overrides.name.location, text, help));
                     }
-                    Some(at) => app.table.rows[at] = fact.clone(),
-                    None => app.table.rows.push(fact.clone()),
+                    Some(at) => app.table.lines[at] = fact.clone(),
+                    None => app.table.lines.push(fact.clone()),
                 }
             }
         }

@@ -3,18 +3,18 @@
 //! Under a known prefix, an annotation without a rule is unclassified. Annotations with any other prefix are ignored.
 
 use super::rule::{
-    FieldRule, Schema, irrelevant_fields, keys_with_prefix, list_as_unsupported, risky_if_ignored, simulated_fields,
-    unclassified_fields,
+    FieldRule, Schema, irrelevant_fields, prefixed_keys_rule, simulated_fields, unclassified_fields,
+    unsupported_harmless_fields, unsupported_risky_fields,
 };
 
 const OTHER_ANNOTATIONS: FieldRule =
     irrelevant_fields("*", "no component that takes part in an upgrade is known to read it");
 
-const SET_LOAD_BALANCER_FIX: &str = "set `load_balancer` in the imported scenario";
+const SET_LOAD_BALANCER_HINT: &str = "set `load_balancer` in the imported scenario";
 
-pub(super) const POD_ANNOTATIONS: Schema = &[
+pub(super) const POD_ANNOTATION_RULES: Schema = &[
     simulated_fields("karpenter.sh/do-not-disrupt cluster-autoscaler.kubernetes.io/safe-to-evict"),
-    risky_if_ignored(
+    unsupported_risky_fields(
         "karpenter.sh/do-not-evict",
         "older versions of Karpenter do not replace a node that runs such a pod",
         "replace the annotation with `karpenter.sh/do-not-disrupt`, which is simulated",
@@ -25,16 +25,16 @@ pub(super) const POD_ANNOTATIONS: Schema = &[
         "sidecar.istio.io/inject sidecar.istio.io/nativeSidecar *linkerd.io/proxy-enable-native-sidecar \
          config.alpha.linkerd.io/proxy-wait-before-exit-seconds",
     ),
-    list_as_unsupported(
+    unsupported_harmless_fields(
         "proxy.istio.io/*",
         "of the proxy's configuration, only `terminationDrainDuration` is simulated",
     ),
-    list_as_unsupported(
+    unsupported_harmless_fields(
         "sidecar.istio.io/proxyCPU* sidecar.istio.io/proxyMemory* config.linkerd.io/proxy-cpu-* \
          config.linkerd.io/proxy-memory-*",
         "the requests of an injected proxy are read only from live pods",
     ),
-    list_as_unsupported(
+    unsupported_harmless_fields(
         "config.linkerd.io/shutdown-grace-period",
         "the proxy is simulated with its default shutdown behavior",
     ),
@@ -45,7 +45,7 @@ pub(super) const POD_ANNOTATIONS: Schema = &[
          sidecar.istio.io/userVolume* config.linkerd.io/*",
         "routing, images and telemetry of the proxy",
     ),
-    risky_if_ignored(
+    unsupported_risky_fields(
         "consul.hashicorp.com/connect-inject dapr.io/enabled kuma.io/sidecar-injection",
         "requests pass through an injected sidecar that may stop before the application",
         "describe the sidecar with `sidecar` in the imported scenario",
@@ -55,7 +55,7 @@ pub(super) const POD_ANNOTATIONS: Schema = &[
     OTHER_ANNOTATIONS,
 ];
 
-pub(super) const NODE_ANNOTATIONS: Schema = &[
+pub(super) const NODE_ANNOTATION_RULES: Schema = &[
     simulated_fields("karpenter.sh/do-not-disrupt"),
     irrelevant_fields(
         "karpenter.sh/do-not-consolidate cluster-autoscaler.kubernetes.io/*",
@@ -70,8 +70,8 @@ pub(super) const NODE_ANNOTATIONS: Schema = &[
     OTHER_ANNOTATIONS,
 ];
 
-pub(super) const NAMESPACE_ANNOTATIONS: Schema = &[
-    risky_if_ignored(
+pub(super) const NAMESPACE_ANNOTATION_RULES: Schema = &[
+    unsupported_risky_fields(
         "openshift.io/node-selector scheduler.alpha.kubernetes.io/node-selector",
         "admission adds this node selector to every pod in the namespace",
         "add the selector to `node_selector` of the namespace's workloads in the imported scenario",
@@ -79,26 +79,26 @@ pub(super) const NAMESPACE_ANNOTATIONS: Schema = &[
     OTHER_ANNOTATIONS,
 ];
 
-pub(super) const SERVICE_ANNOTATIONS: Schema = &[
-    keys_with_prefix("service.beta.kubernetes.io/aws-load-balancer-*", AWS_LB_ANNOTATIONS),
-    keys_with_prefix("service.beta.kubernetes.io/azure-*", AZURE_LB_ANNOTATIONS),
-    keys_with_prefix("alb.ingress.kubernetes.io/*", ALB_ANNOTATIONS),
+pub(super) const SERVICE_ANNOTATION_RULES: Schema = &[
+    prefixed_keys_rule("service.beta.kubernetes.io/aws-load-balancer-*", AWS_LB_ANNOTATION_RULES),
+    prefixed_keys_rule("service.beta.kubernetes.io/azure-*", AZURE_LB_ANNOTATION_RULES),
+    prefixed_keys_rule("alb.ingress.kubernetes.io/*", ALB_ANNOTATION_RULES),
     simulated_fields("*cloud.google.com/backend-config *.io/load-balancer-type *.com/load-balancer-type *.com/l4-rbs"),
-    list_as_unsupported(
+    unsupported_harmless_fields(
         "service.kubernetes.io/topology-mode service.kubernetes.io/topology-aware-hints",
         "the real Service prefers endpoints in the client's zone",
     )
     .only_when(|field| field.is_one_of(&["Auto", "auto"])),
-    list_as_unsupported(
+    unsupported_harmless_fields(
         "networking.gke.io/weighted-load-balancing",
         "the simulated load balancer gives each healthy node the same weight",
     ),
     OTHER_ANNOTATIONS,
 ];
 
-pub(super) const INGRESS_ANNOTATIONS: Schema = &[
-    keys_with_prefix("alb.ingress.kubernetes.io/*", ALB_ANNOTATIONS),
-    list_as_unsupported(
+pub(super) const INGRESS_ANNOTATION_RULES: Schema = &[
+    prefixed_keys_rule("alb.ingress.kubernetes.io/*", ALB_ANNOTATION_RULES),
+    unsupported_harmless_fields(
         "nginx.ingress.kubernetes.io/proxy-next-upstream* nginx.ingress.kubernetes.io/service-upstream",
         "the ingress controller is simulated with its default retries and endpoints; change them with `router`",
     ),
@@ -107,20 +107,20 @@ pub(super) const INGRESS_ANNOTATIONS: Schema = &[
 
 /// Rules for the `aws-load-balancer-*` annotations of a Service. Sources: cloud-provider-aws and
 /// aws-load-balancer-controller.
-const AWS_LB_ANNOTATIONS: Schema = &[
+const AWS_LB_ANNOTATION_RULES: Schema = &[
     simulated_fields(
         "connection-draining-* healthcheck-healthy-threshold healthcheck-interval healthcheck-timeout \
          healthcheck-unhealthy-threshold nlb-target-type target-group-attributes type",
     ),
-    list_as_unsupported("healthcheck-*", "the simulated health check passes whenever its target can serve"),
-    list_as_unsupported(
+    unsupported_harmless_fields("healthcheck-*", "the simulated health check passes whenever its target can serve"),
+    unsupported_harmless_fields(
         "attributes cross-zone-load-balancing-enabled",
         "the simulated load balancer reaches every zone",
     ),
-    risky_if_ignored(
+    unsupported_risky_fields(
         "target-node-labels",
         "only some nodes are targets, and a drain can remove all of them",
-        SET_LOAD_BALANCER_FIX,
+        SET_LOAD_BALANCER_HINT,
     ),
     irrelevant_fields(
         "access-log-* additional-resource-tags alpn-policy backend-protocol connection-idle-timeout eip-allocations \
@@ -130,9 +130,9 @@ const AWS_LB_ANNOTATIONS: Schema = &[
     ),
 ];
 
-const AZURE_LB_ANNOTATIONS: Schema = &[
+const AZURE_LB_ANNOTATION_RULES: Schema = &[
     simulated_fields("load-balancer-health-probe-interval load-balancer-health-probe-num-of-probe"),
-    list_as_unsupported(
+    unsupported_harmless_fields(
         "load-balancer-health-probe-*",
         "the simulated health check passes whenever its target can serve",
     ),
@@ -144,23 +144,23 @@ const AZURE_LB_ANNOTATIONS: Schema = &[
     ),
 ];
 
-const ALB_ANNOTATIONS: Schema = &[
+const ALB_ANNOTATION_RULES: Schema = &[
     simulated_fields(
         "healthcheck-interval-seconds healthcheck-timeout-seconds healthy-threshold-count target-group-attributes \
          target-type unhealthy-threshold-count",
     ),
-    list_as_unsupported(
+    unsupported_harmless_fields(
         "healthcheck-* success-codes",
         "the simulated health check passes whenever its target can serve",
     ),
-    list_as_unsupported(
+    unsupported_harmless_fields(
         "actions.*",
         "Services that only an action forwards to get no requests through this load balancer",
     ),
-    risky_if_ignored(
+    unsupported_risky_fields(
         "target-node-labels",
         "only some nodes are targets, and a drain can remove all of them",
-        SET_LOAD_BALANCER_FIX,
+        SET_LOAD_BALANCER_HINT,
     ),
     irrelevant_fields(
         "auth-* backend-protocol* certificate-arn conditions.* group.* inbound-cidrs ip-address-type listen* \

@@ -23,11 +23,11 @@ use super::kinds::Kind;
 use super::objects::{Object, is_workload_kind};
 use super::tables::ScenarioTable;
 use super::tree::{Location, YamlRef, YamlValue};
-use crate::base::CollectMap;
+use crate::base::CollectBTreeMap;
 use rule::{FieldHandling, InputField, Schema, rules_for_key};
 
-const UNKNOWN_EFFECT: &str = "rollproof does not know this field";
-const UNKNOWN_FIX: &str = "check the field's spelling and indentation";
+const UNKNOWN_FIELD_MESSAGE: &str = "rollproof does not know this field";
+const UNKNOWN_FIELD_FIX_HINT: &str = "check the field's spelling and indentation";
 
 /// Reports the unsupported fields of all objects: in the table of their workload, or else in `cluster`.
 pub(super) fn report_unsupported_fields<'a>(
@@ -37,19 +37,23 @@ pub(super) fn report_unsupported_fields<'a>(
     cluster: &mut ScenarioTable,
 ) {
     for app in apps.iter_mut() {
-        let usage =
-            ObjectUsageFlags { is_per_node: app.shape == WorkloadKind::DaemonSet, is_active: app.replicas.value > 0 };
+        let usage = ObjectUsageFlags {
+            is_for_daemon_set: app.workload_kind == WorkloadKind::DaemonSet,
+            is_active: app.replicas.value > 0,
+        };
         let mut found = find_unsupported_fields(&app.object, usage);
         // Admission can add fields to a pod, and will add them to its replacement too.
         found.extend(app.pods.first().into_iter().flat_map(|pod| find_unsupported_fields(pod, usage)));
         record_unsupported_fields(found, &app.object, &mut app.table);
     }
-    // These pods belong to no workload, but a drain waits until their finalizers are removed.
+    // Finished and terminating pods belong to no imported workload, but a drain waits until their finalizers are
+    // removed.
     for pod in
         objects.iter().filter(|it| it.kind == Kind::Pod && is_finished_or_terminating(it) && is_removed_by_drain(it))
     {
-        if pod.at.get("metadata.finalizers").is_some() {
-            let mut found = find_unsupported_fields(pod, ObjectUsageFlags { is_per_node: false, is_active: true });
+        if pod.yaml.get("metadata.finalizers").is_some() {
+            let mut found =
+                find_unsupported_fields(pod, ObjectUsageFlags { is_for_daemon_set: false, is_active: true });
             found.retain(|field| field.path == ["metadata", "finalizers"]);
             record_unsupported_fields(found, pod, cluster);
         }
@@ -58,13 +62,13 @@ pub(super) fn report_unsupported_fields<'a>(
         services.iter().map(|it| ((it.object.namespace, it.object.name), &it.apps)).collect_map();
     let drained = nodes_with_pods_to_evict(objects);
     // An Argo Rollout with `workloadRef` has no pod template, so it is not among `apps`.
-    let is_left = |it: &&Object<'_>| it.at.get("spec.workloadRef").is_some() && it.kind == Kind::Deployment;
+    let is_left = |it: &&Object<'_>| it.yaml.get("spec.workloadRef").is_some() && it.kind == Kind::Deployment;
     for object in objects.iter().filter(|object| !is_workload_kind(object.kind) || is_left(object)) {
         let selected = backends.get(&(object.namespace, object.name)).filter(|_| object.kind == Kind::Service);
         let selected = selected.map_or(&[][..], |indexes| indexes);
         let usage = ObjectUsageFlags {
-            is_per_node: !selected.is_empty()
-                && selected.iter().all(|index| apps[*index].shape == WorkloadKind::DaemonSet),
+            is_for_daemon_set: !selected.is_empty()
+                && selected.iter().all(|index| apps[*index].workload_kind == WorkloadKind::DaemonSet),
             is_active: if object.kind == Kind::Node {
                 drained.as_ref().is_none_or(|nodes| nodes.contains(object.name))
             } else {
@@ -80,20 +84,20 @@ pub(super) fn report_unsupported_fields<'a>(
 fn nodes_with_pods_to_evict<'a>(objects: &[Object<'a>]) -> Option<BTreeSet<&'a str>> {
     let mut pods = objects.iter().filter(|object| object.kind == Kind::Pod).peekable();
     pods.peek()?;
-    Some(pods.filter(|pod| is_removed_by_drain(pod)).filter_map(|pod| pod.at.text_at("spec.nodeName")).collect())
+    Some(pods.filter(|pod| is_removed_by_drain(pod)).filter_map(|pod| pod.yaml.text_at("spec.nodeName")).collect())
 }
 
 /// Whether the pod is on a node whose drain would remove it.
 fn is_removed_by_drain(pod: &Object<'_>) -> bool {
     let stays = is_static_pod(pod) || pod.owner_kind_and_name().is_some_and(|(kind, _)| kind == "DaemonSet");
-    !stays && pod.at.get("spec.nodeName").is_some()
+    !stays && pod.yaml.get("spec.nodeName").is_some()
 }
 
 /// How an object is used, which decides whether its unsupported fields could hide a violation.
 #[derive(Clone, Copy, Debug)]
 struct ObjectUsageFlags {
-    /// Whether the object's pods belong to DaemonSets; see [`InputField::is_per_node`].
-    is_per_node: bool,
+    /// Whether the object's pods belong to DaemonSets; see [`InputField::is_for_daemon_set`].
+    is_for_daemon_set: bool,
     /// False for a workload without replicas, a Service without clients and a Node without pods to evict. Their known
     /// fields cannot hide a violation.
     is_active: bool,
@@ -107,11 +111,11 @@ struct UnsupportedFieldReport<'a> {
     effect: &'static str,
     /// The suggested fix if ignoring the field could hide a violation, or `None` if the field is only listed.
     fix: Option<&'static str>,
-    spot: Location,
+    location: Location,
 }
 
 impl UnsupportedFieldReport<'_> {
-    /// The path without the leading keys that all fields of a spec or pod template have in common.
+    /// Returns the dotted field path without its leading `metadata`, `spec` and `template` keys.
     fn path_without_common_prefix(&self) -> String {
         let parents = &self.path[..self.path.len() - 1];
         let common = parents.iter().take_while(|key| matches!(**key, "metadata" | "spec" | "template")).count();
@@ -120,17 +124,17 @@ impl UnsupportedFieldReport<'_> {
 }
 
 fn find_unsupported_fields<'a>(object: &Object<'a>, usage: ObjectUsageFlags) -> Vec<UnsupportedFieldReport<'a>> {
-    let Some(schema) = objects::field_rules_for_kind(object.kind, object.word) else { return Vec::new() };
-    let mut walk = FieldWalker { object: *object, usage, path: Vec::new(), found: Vec::new() };
-    walk.visit_fields(object.at, schema);
-    walk.found
+    let Some(schema) = objects::field_rules_for_kind(object.kind, object.kind_name) else { return Vec::new() };
+    let mut walk = FieldWalker { object: *object, usage, path: Vec::new(), unsupported_fields: Vec::new() };
+    walk.visit_fields(object.yaml, schema);
+    walk.unsupported_fields
 }
 
 struct FieldWalker<'a> {
     object: Object<'a>,
     usage: ObjectUsageFlags,
     path: Vec<&'a str>,
-    found: Vec<UnsupportedFieldReport<'a>>,
+    unsupported_fields: Vec<UnsupportedFieldReport<'a>>,
 }
 
 impl<'a> FieldWalker<'a> {
@@ -138,15 +142,15 @@ impl<'a> FieldWalker<'a> {
         yaml.list_items().for_each(|item| self.visit_fields(item, schema));
         for (key, yaml) in yaml.map_entries().filter(|(_, yaml)| !is_null_or_empty(*yaml)) {
             self.path.push(key);
-            let field = InputField { at: yaml, object: self.object, is_per_node: self.usage.is_per_node };
+            let field = InputField { yaml, object: self.object, is_for_daemon_set: self.usage.is_for_daemon_set };
             let rules = rules_for_key(schema, key);
             if rules.is_empty() {
                 self.descend_or_report_field(FieldHandling::Unclassified, yaml);
             }
             rules
                 .iter()
-                .filter(|rule| (rule.applies)(&field))
-                .for_each(|rule| self.descend_or_report_field(rule.class, yaml));
+                .filter(|rule| (rule.should_report)(&field))
+                .for_each(|rule| self.descend_or_report_field(rule.handling, yaml));
             self.path.pop();
         }
     }
@@ -155,19 +159,24 @@ impl<'a> FieldWalker<'a> {
         let (effect, fix) = match handling {
             FieldHandling::Simulated | FieldHandling::Irrelevant => return,
             FieldHandling::Nested(schema) => return self.visit_fields(yaml, schema),
-            FieldHandling::Listed { effect } => (effect, None),
-            FieldHandling::Gap { effect, fix } => (effect, self.usage.is_active.then_some(fix)),
-            FieldHandling::Unclassified | FieldHandling::Prefixed(_) => {
-                (UNKNOWN_EFFECT, self.unknown_field_may_hide_risk().then_some(UNKNOWN_FIX))
+            FieldHandling::UnsupportedHarmless { effect } => (effect, None),
+            FieldHandling::UnsupportedRisky { effect, fix } => (effect, self.usage.is_active.then_some(fix)),
+            FieldHandling::Unclassified | FieldHandling::NestedAfterPrefix(_) => {
+                (UNKNOWN_FIELD_MESSAGE, self.unknown_field_may_hide_violation().then_some(UNKNOWN_FIELD_FIX_HINT))
             }
         };
-        self.found.push(UnsupportedFieldReport { path: self.path.clone(), effect, fix, spot: yaml.location() });
+        self.unsupported_fields.push(UnsupportedFieldReport {
+            path: self.path.clone(),
+            effect,
+            fix,
+            location: yaml.location(),
+        });
     }
 
     /// Whether an unknown field here could hide a violation, which is assumed in a pod template, PodDisruptionBudget,
     /// Service or Node.
-    fn unknown_field_may_hide_risk(&self) -> bool {
-        matches!(self.object.kind, Kind::Pod | Kind::Budget | Kind::Service | Kind::Node)
+    fn unknown_field_may_hide_violation(&self) -> bool {
+        matches!(self.object.kind, Kind::Pod | Kind::Pdb | Kind::Service | Kind::Node)
             || self.path.starts_with(&["spec", "template"])
     }
 }
@@ -193,11 +202,11 @@ fn record_unsupported_fields(
         match field.fix {
             Some(fix) if seen.insert(key.to_owned()) => {
                 let message = format!("`{name}` of {} is not simulated: {}", object.display_name(), field.effect);
-                table
-                    .gaps
-                    .push(Gap::for_object(UnsimulatedPart::Field(key), object, message, fix).with_location(field.spot));
+                table.unsimulated_inputs.push(
+                    Gap::for_object(UnsimulatedPart::Field(key), object, message, fix).with_location(field.location),
+                );
             }
-            None if seen.insert(name.clone()) => table.add_unsupported_field(&name, field.effect, field.spot),
+            None if seen.insert(name.clone()) => table.add_unsupported_field(&name, field.effect, field.location),
             Some(_) | None => {}
         }
     }

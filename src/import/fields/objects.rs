@@ -1,11 +1,12 @@
 //! The fields of each Kubernetes kind that the import reads, other than Pod.
 
 use super::common::{
-    BOOKKEEPING_FIELDS, DELETION_FIELDS, DERIVED_STATUS, IDENTITY_FIELDS, LABEL_SELECTOR, METADATA, TYPE_META,
+    BOOKKEEPING_METADATA_RULE, COMMON_METADATA_RULE, DELETION_FIELDS, IDENTITY_FIELDS, IGNORED_STATUS_FIELD_RULE,
+    LABEL_SELECTOR_FIELD_RULES, TYPE_META,
 };
 use super::rule::{
-    FieldRule, InputField, Schema, irrelevant_fields, list_as_unsupported, nested_fields, risky_if_ignored,
-    simulated_fields,
+    FieldRule, InputField, Schema, irrelevant_fields, nested_fields, simulated_fields, unsupported_harmless_fields,
+    unsupported_risky_fields,
 };
 use super::{annotations, pod};
 use crate::import::kinds::Kind;
@@ -14,95 +15,95 @@ use crate::import::kinds::Kind;
 /// themselves.
 pub(super) fn field_rules_for_kind(kind: Kind, name: &str) -> Option<Schema> {
     Some(match kind {
-        Kind::Deployment if name != "Deployment" => CUSTOM_DEPLOYMENT,
-        Kind::Deployment | Kind::ReplicaSet => DEPLOYMENT,
-        Kind::StatefulSet => STATEFUL_SET,
-        Kind::DaemonSet => DAEMON_SET,
-        Kind::Job => JOB,
-        Kind::Pod => pod::POD,
-        Kind::Budget => PDB,
-        Kind::Service => SERVICE,
-        Kind::Ingress if name == "Ingress" => INGRESS,
-        Kind::Autoscaler => AUTOSCALER,
-        Kind::Webhooks => WEBHOOKS,
-        Kind::ApiService => API_SERVICE,
-        Kind::PriorityClass => PRIORITY_CLASS,
-        Kind::Node => NODE,
-        Kind::Claim => PERSISTENT_VOLUME_CLAIM,
-        Kind::Volume => PERSISTENT_VOLUME,
-        Kind::StorageClass => STORAGE_CLASS,
-        Kind::Namespace => NAMESPACE,
-        Kind::LimitRange => LIMIT_RANGE,
-        Kind::Quota => RESOURCE_QUOTA,
-        Kind::ConfigMap => CONFIG_MAP,
+        Kind::Deployment if name != "Deployment" => ROLLOUT_AND_DEPLOYMENT_CONFIG_RULES,
+        Kind::Deployment | Kind::ReplicaSet => DEPLOYMENT_FIELD_RULES,
+        Kind::StatefulSet => STATEFUL_SET_FIELD_RULES,
+        Kind::DaemonSet => DAEMON_SET_FIELD_RULES,
+        Kind::Job => JOB_FIELD_RULES,
+        Kind::Pod => pod::POD_FIELD_RULES,
+        Kind::Pdb => PDB_FIELD_RULES,
+        Kind::Service => SERVICE_FIELD_RULES,
+        Kind::Ingress if name == "Ingress" => INGRESS_FIELD_RULES,
+        Kind::Hpa => HPA_FIELD_RULES,
+        Kind::WebhookConfig => WEBHOOK_CONFIGURATION_FIELD_RULES,
+        Kind::ApiService => API_SERVICE_FIELD_RULES,
+        Kind::PriorityClass => PRIORITY_CLASS_FIELD_RULES,
+        Kind::Node => NODE_FIELD_RULES,
+        Kind::Pvc => PERSISTENT_VOLUME_CLAIM_FIELD_RULES,
+        Kind::PersistentVolume => PERSISTENT_VOLUME_FIELD_RULES,
+        Kind::StorageClass => STORAGE_CLASS_FIELD_RULES,
+        Kind::Namespace => NAMESPACE_FIELD_RULES,
+        Kind::LimitRange => LIMIT_RANGE_FIELD_RULES,
+        Kind::Quota => RESOURCE_QUOTA_FIELD_RULES,
+        Kind::ConfigMap => CONFIG_MAP_FIELD_RULES,
         Kind::Ingress
         | Kind::CronJob
         | Kind::Route
-        | Kind::Routing
+        | Kind::RoutingConfig
         | Kind::ScaledObject
         | Kind::KopsCluster
-        | Kind::KopsGroup
-        | Kind::ClusterApi
-        | Kind::ControlPlane
-        | Kind::Machines
+        | Kind::KopsInstanceGroup
+        | Kind::CapiCluster
+        | Kind::CapiControlPlane
+        | Kind::CapiMachineGroup
         | Kind::MachineTemplate
         | Kind::MachineHealthCheck
         | Kind::Eksctl
         | Kind::TerraformCluster
         | Kind::TerraformPool
-        | Kind::NodePool
+        | Kind::KarpenterNodePool
         | Kind::Kubeadm
-        | Kind::Local
-        | Kind::Idle
-        | Kind::Unrendered
-        | Kind::Profiled
+        | Kind::KindClusterConfig
+        | Kind::Irrelevant
+        | Kind::ManifestGenerator
+        | Kind::KnownCustomResource
         | Kind::Other => return None,
     })
 }
 
-const TEMPLATE_FIELD: FieldRule = nested_fields("template", pod::POD_TEMPLATE);
-const REVISION_HISTORY: FieldRule =
+const POD_TEMPLATE_FIELD_RULE: FieldRule = nested_fields("template", pod::POD_TEMPLATE_FIELD_RULES);
+const REVISION_HISTORY_FIELD_RULE: FieldRule =
     irrelevant_fields("revisionHistoryLimit rollbackTo templateGeneration", "it concerns old revisions");
-const PAUSED: FieldRule =
-    list_as_unsupported("paused", "rollouts of this workload are simulated as if it were not paused")
+const PAUSED_FIELD_RULE: FieldRule =
+    unsupported_harmless_fields("paused", "rollouts of this workload are simulated as if it were not paused")
         .only_when(|it| it.is_enabled());
-const UPDATE_STRATEGY: Schema =
+const UPDATE_STRATEGY_FIELD_RULES: Schema =
     &[simulated_fields("type"), nested_fields("rollingUpdate", &[simulated_fields("maxSurge maxUnavailable")])];
 
 /// Field rules for Deployment, and for ReplicaSet and ReplicationController, which have a subset of its fields.
-const DEPLOYMENT: Schema = &[
+const DEPLOYMENT_FIELD_RULES: Schema = &[
     TYPE_META,
-    METADATA,
+    COMMON_METADATA_RULE,
     simulated_fields("status"),
     nested_fields(
         "spec",
         &[
             simulated_fields("minReadySeconds progressDeadlineSeconds replicas selector"),
-            nested_fields("strategy", UPDATE_STRATEGY),
-            TEMPLATE_FIELD,
-            REVISION_HISTORY,
-            PAUSED,
+            nested_fields("strategy", UPDATE_STRATEGY_FIELD_RULES),
+            POD_TEMPLATE_FIELD_RULE,
+            REVISION_HISTORY_FIELD_RULE,
+            PAUSED_FIELD_RULE,
         ],
     ),
 ];
 
 /// Field rules for an Argo Rollout or an OpenShift DeploymentConfig.
-const CUSTOM_DEPLOYMENT: Schema = &[
+const ROLLOUT_AND_DEPLOYMENT_CONFIG_RULES: Schema = &[
     TYPE_META,
-    METADATA,
+    COMMON_METADATA_RULE,
     simulated_fields("status"),
     nested_fields(
         "spec",
         &[
             simulated_fields("minReadySeconds progressDeadlineSeconds replicas selector"),
-            TEMPLATE_FIELD,
-            REVISION_HISTORY,
-            PAUSED,
-            list_as_unsupported(
+            POD_TEMPLATE_FIELD_RULE,
+            REVISION_HISTORY_FIELD_RULE,
+            PAUSED_FIELD_RULE,
+            unsupported_harmless_fields(
                 "strategy triggers",
                 "rollouts of this workload are simulated like those of a Deployment",
             ),
-            risky_if_ignored(
+            unsupported_risky_fields(
                 "workloadRef",
                 "the Rollout runs the pod template of another object",
                 "put the pod template in the Rollout, or set the referenced workload's `replicas` with --set",
@@ -111,9 +112,9 @@ const CUSTOM_DEPLOYMENT: Schema = &[
     ),
 ];
 
-const STATEFUL_SET: Schema = &[
+const STATEFUL_SET_FIELD_RULES: Schema = &[
     TYPE_META,
-    METADATA,
+    COMMON_METADATA_RULE,
     simulated_fields("status"),
     nested_fields(
         "spec",
@@ -121,43 +122,43 @@ const STATEFUL_SET: Schema = &[
             simulated_fields("minReadySeconds ordinals podManagementPolicy replicas selector"),
             nested_fields(
                 "updateStrategy",
-                &[simulated_fields("type"), nested_fields("rollingUpdate", STATEFUL_SET_ROLLING_UPDATE)],
+                &[simulated_fields("type"), nested_fields("rollingUpdate", STATEFUL_SET_ROLLING_UPDATE_FIELD_RULES)],
             ),
-            nested_fields("volumeClaimTemplates", PERSISTENT_VOLUME_CLAIM),
-            TEMPLATE_FIELD,
-            REVISION_HISTORY,
+            nested_fields("volumeClaimTemplates", PERSISTENT_VOLUME_CLAIM_FIELD_RULES),
+            POD_TEMPLATE_FIELD_RULE,
+            REVISION_HISTORY_FIELD_RULE,
             irrelevant_fields("persistentVolumeClaimRetentionPolicy", "an eviction never deletes a claim"),
             irrelevant_fields("serviceName", "it only gives the pods DNS names"),
         ],
     ),
 ];
 
-const STATEFUL_SET_ROLLING_UPDATE: Schema = &[simulated_fields("partition maxUnavailable")];
+const STATEFUL_SET_ROLLING_UPDATE_FIELD_RULES: Schema = &[simulated_fields("partition maxUnavailable")];
 
-const DAEMON_SET: Schema = &[
+const DAEMON_SET_FIELD_RULES: Schema = &[
     TYPE_META,
-    METADATA,
-    DERIVED_STATUS,
+    COMMON_METADATA_RULE,
+    IGNORED_STATUS_FIELD_RULE,
     nested_fields(
         "spec",
         &[
             simulated_fields("minReadySeconds selector"),
-            nested_fields("updateStrategy", UPDATE_STRATEGY),
-            TEMPLATE_FIELD,
-            REVISION_HISTORY,
+            nested_fields("updateStrategy", UPDATE_STRATEGY_FIELD_RULES),
+            POD_TEMPLATE_FIELD_RULE,
+            REVISION_HISTORY_FIELD_RULE,
         ],
     ),
 ];
 
-const JOB: Schema = &[
+const JOB_FIELD_RULES: Schema = &[
     TYPE_META,
-    METADATA,
+    COMMON_METADATA_RULE,
     simulated_fields("status"),
     nested_fields(
         "spec",
         &[
             simulated_fields("parallelism selector"),
-            TEMPLATE_FIELD,
+            POD_TEMPLATE_FIELD_RULE,
             irrelevant_fields(
                 "activeDeadlineSeconds backoffLimit backoffLimitPerIndex completionMode completions managedBy \
                  manualSelector maxFailedIndexes podFailurePolicy podReplacementPolicy successPolicy suspend \
@@ -168,16 +169,16 @@ const JOB: Schema = &[
     ),
 ];
 
-const PDB: Schema = &[
+const PDB_FIELD_RULES: Schema = &[
     TYPE_META,
-    METADATA,
-    DERIVED_STATUS,
+    COMMON_METADATA_RULE,
+    IGNORED_STATUS_FIELD_RULE,
     nested_fields(
         "spec",
         &[
             simulated_fields("maxUnavailable minAvailable"),
-            nested_fields("selector", LABEL_SELECTOR),
-            risky_if_ignored(
+            nested_fields("selector", LABEL_SELECTOR_FIELD_RULES),
+            unsupported_risky_fields(
                 "unhealthyPodEvictionPolicy",
                 "the eviction API may refuse to evict unready pods under a policy that it does not know",
                 "use `IfHealthyBudget` or `AlwaysAllow`",
@@ -187,22 +188,22 @@ const PDB: Schema = &[
     ),
 ];
 
-const SERVICE: Schema = &[
+const SERVICE_FIELD_RULES: Schema = &[
     TYPE_META,
     nested_fields(
         "metadata",
         &[
             IDENTITY_FIELDS,
-            BOOKKEEPING_FIELDS,
+            BOOKKEEPING_METADATA_RULE,
             DELETION_FIELDS,
-            nested_fields("annotations", annotations::SERVICE_ANNOTATIONS),
+            nested_fields("annotations", annotations::SERVICE_ANNOTATION_RULES),
         ],
     ),
-    DERIVED_STATUS,
-    nested_fields("spec", SERVICE_SPEC),
+    IGNORED_STATUS_FIELD_RULE,
+    nested_fields("spec", SERVICE_SPEC_FIELD_RULES),
 ];
 
-const SERVICE_SPEC: Schema = &[
+const SERVICE_SPEC_FIELD_RULES: Schema = &[
     simulated_fields("externalName externalTrafficPolicy loadBalancerClass selector type"),
     nested_fields(
         "ports",
@@ -211,33 +212,33 @@ const SERVICE_SPEC: Schema = &[
             irrelevant_fields("appProtocol nodePort protocol", "all ports share endpoints"),
         ],
     ),
-    list_as_unsupported(
+    unsupported_harmless_fields(
         "clusterIP",
         "only gRPC clients that name this headless Service are simulated as keeping pod addresses",
     )
     .only_when(is_headless),
-    list_as_unsupported(
+    unsupported_harmless_fields(
         "sessionAffinity",
         "to approximate clients that stay on one pod, set `connections = \"kept-alive\"`",
     )
     .only_when(|field| !field.is_one_of(&["None"])),
-    list_as_unsupported(
+    unsupported_harmless_fields(
         "topologyKeys trafficDistribution",
         "the real Service prefers endpoints that are close to the client",
     ),
-    risky_if_ignored(
+    unsupported_risky_fields(
         "externalIPs",
         "traffic to an external IP stops while the node that holds the address is down",
         "check that the address fails over to another node",
     ),
-    risky_if_ignored(
+    unsupported_risky_fields(
         "internalTrafficPolicy",
         "in-cluster requests fail whenever the client's node has no Ready pod of the Service",
         "use the `Cluster` policy, or run the pods as a DaemonSet",
     )
     .only_when(|field| field.belongs_to_pod_moved_by_drain() && !field.is_one_of(&["Cluster"])),
     // A headless Service publishes unready pods so that the members of a StatefulSet can find each other.
-    risky_if_ignored(
+    unsupported_risky_fields(
         "publishNotReadyAddresses",
         "the Service sends requests to pods that are still starting or already stopping",
         "publish unready pods only through a separate headless Service",
@@ -251,50 +252,50 @@ const SERVICE_SPEC: Schema = &[
 ];
 
 fn is_headless(field: &InputField<'_>) -> bool {
-    field.object.at.text_at("spec.clusterIP") == Some("None")
+    field.object.yaml.text_at("spec.clusterIP") == Some("None")
 }
 
-const INGRESS: Schema = &[
+const INGRESS_FIELD_RULES: Schema = &[
     TYPE_META,
     nested_fields(
         "metadata",
         &[
             IDENTITY_FIELDS,
-            BOOKKEEPING_FIELDS,
+            BOOKKEEPING_METADATA_RULE,
             DELETION_FIELDS,
-            nested_fields("annotations", annotations::INGRESS_ANNOTATIONS),
+            nested_fields("annotations", annotations::INGRESS_ANNOTATION_RULES),
         ],
     ),
-    DERIVED_STATUS,
+    IGNORED_STATUS_FIELD_RULE,
     nested_fields(
         "spec",
         &[simulated_fields("backend defaultBackend ingressClassName rules"), irrelevant_fields("tls", "certificates")],
     ),
 ];
 
-const AUTOSCALER: Schema = &[
+const HPA_FIELD_RULES: Schema = &[
     TYPE_META,
-    METADATA,
-    DERIVED_STATUS,
+    COMMON_METADATA_RULE,
+    IGNORED_STATUS_FIELD_RULE,
     nested_fields(
         "spec",
         &[
             simulated_fields("maxReplicas metrics minReplicas scaleTargetRef targetCPUUtilizationPercentage"),
-            list_as_unsupported("behavior", "the autoscaler is simulated with the default scaling policies"),
+            unsupported_harmless_fields("behavior", "the autoscaler is simulated with the default scaling policies"),
         ],
     ),
 ];
 
-const WEBHOOKS: Schema = &[
+const WEBHOOK_CONFIGURATION_FIELD_RULES: Schema = &[
     TYPE_META,
-    METADATA,
+    COMMON_METADATA_RULE,
     nested_fields(
         "webhooks",
         &[
             simulated_fields("clientConfig failurePolicy name namespaceSelector objectSelector timeoutSeconds"),
             // The webhook importer reports `matchConditions` itself, and only for a webhook that is simulated.
             simulated_fields("matchConditions"),
-            nested_fields("rules", WEBHOOK_RULE),
+            nested_fields("rules", WEBHOOK_RULE_FIELD_RULES),
             irrelevant_fields(
                 "admissionReviewVersions matchPolicy reinvocationPolicy sideEffects",
                 "they do not change whether a write needs the webhook",
@@ -303,23 +304,23 @@ const WEBHOOKS: Schema = &[
     ),
 ];
 
-const WEBHOOK_RULE: Schema = &[
+const WEBHOOK_RULE_FIELD_RULES: Schema = &[
     simulated_fields("apiGroups operations scope"),
     // Only a webhook for evictions alone is reported as a risk. A general policy engine lists evictions among many
     // other resources.
-    risky_if_ignored(
+    unsupported_risky_fields(
         "resources",
         "this webhook exists to refuse or delay evictions, but the simulated one allows them all",
         "check that this admission webhook does not deny the evictions of a node drain",
     )
-    .only_when(|field| field.at.list_items().all(|resource| resource.text() == Some("pods/eviction"))),
+    .only_when(|field| field.yaml.list_items().all(|resource| resource.text() == Some("pods/eviction"))),
     irrelevant_fields("apiVersions", "the resources that an upgrade writes have one version"),
 ];
 
-const API_SERVICE: Schema = &[
+const API_SERVICE_FIELD_RULES: Schema = &[
     TYPE_META,
-    METADATA,
-    DERIVED_STATUS,
+    COMMON_METADATA_RULE,
+    IGNORED_STATUS_FIELD_RULE,
     nested_fields(
         "spec",
         &[
@@ -332,22 +333,22 @@ const API_SERVICE: Schema = &[
     ),
 ];
 
-const PRIORITY_CLASS: Schema = &[
+const PRIORITY_CLASS_FIELD_RULES: Schema = &[
     TYPE_META,
-    METADATA,
+    COMMON_METADATA_RULE,
     simulated_fields("globalDefault preemptionPolicy value"),
     irrelevant_fields("description", "documentation"),
 ];
 
-const NODE: Schema = &[
+const NODE_FIELD_RULES: Schema = &[
     TYPE_META,
     nested_fields(
         "metadata",
         &[
             IDENTITY_FIELDS,
-            BOOKKEEPING_FIELDS,
+            BOOKKEEPING_METADATA_RULE,
             DELETION_FIELDS,
-            nested_fields("annotations", annotations::NODE_ANNOTATIONS),
+            nested_fields("annotations", annotations::NODE_ANNOTATION_RULES),
         ],
     ),
     nested_fields(
@@ -367,7 +368,7 @@ const NODE: Schema = &[
         "status",
         &[
             simulated_fields("allocatable capacity nodeInfo"),
-            risky_if_ignored(
+            unsupported_risky_fields(
                 "conditions",
                 "the node is not Ready, so a drain may wait forever for its pods to stop",
                 "repair or remove the node",
@@ -379,13 +380,13 @@ const NODE: Schema = &[
 ];
 
 fn is_ready_condition_not_true(conditions: &InputField<'_>) -> bool {
-    conditions.at.list_items().any(|it| it.text_at("type") == Some("Ready") && it.text_at("status") != Some("True"))
+    conditions.yaml.list_items().any(|it| it.text_at("type") == Some("Ready") && it.text_at("status") != Some("True"))
 }
 
-const PERSISTENT_VOLUME_CLAIM: Schema = &[
+const PERSISTENT_VOLUME_CLAIM_FIELD_RULES: Schema = &[
     TYPE_META,
-    METADATA,
-    DERIVED_STATUS,
+    COMMON_METADATA_RULE,
+    IGNORED_STATUS_FIELD_RULE,
     nested_fields(
         "spec",
         &[
@@ -398,15 +399,15 @@ const PERSISTENT_VOLUME_CLAIM: Schema = &[
     ),
 ];
 
-const PERSISTENT_VOLUME: Schema = &[
+const PERSISTENT_VOLUME_FIELD_RULES: Schema = &[
     TYPE_META,
-    METADATA,
-    DERIVED_STATUS,
+    COMMON_METADATA_RULE,
+    IGNORED_STATUS_FIELD_RULE,
     nested_fields(
         "spec",
         &[
             simulated_fields("awsElasticBlockStore azureDisk csi fc gcePersistentDisk iscsi local nodeAffinity rbd"),
-            list_as_unsupported(
+            unsupported_harmless_fields(
                 "cinder flexVolume flocker photonPersistentDisk portworxVolume scaleIO storageos vsphereVolume",
                 "the time to detach and attach this kind of volume is not simulated",
             ),
@@ -420,9 +421,9 @@ const PERSISTENT_VOLUME: Schema = &[
     ),
 ];
 
-const STORAGE_CLASS: Schema = &[
+const STORAGE_CLASS_FIELD_RULES: Schema = &[
     TYPE_META,
-    METADATA,
+    COMMON_METADATA_RULE,
     simulated_fields("provisioner"),
     irrelevant_fields(
         "allowVolumeExpansion allowedTopologies mountOptions parameters reclaimPolicy volumeBindingMode",
@@ -430,37 +431,38 @@ const STORAGE_CLASS: Schema = &[
     ),
 ];
 
-const NAMESPACE: Schema = &[
+const NAMESPACE_FIELD_RULES: Schema = &[
     TYPE_META,
     nested_fields(
         "metadata",
         &[
             IDENTITY_FIELDS,
-            BOOKKEEPING_FIELDS,
+            BOOKKEEPING_METADATA_RULE,
             DELETION_FIELDS,
-            nested_fields("annotations", annotations::NAMESPACE_ANNOTATIONS),
+            nested_fields("annotations", annotations::NAMESPACE_ANNOTATION_RULES),
         ],
     ),
     irrelevant_fields("spec status", "they concern the deletion of the namespace"),
 ];
 
-const LIMIT_RANGE: Schema = &[TYPE_META, METADATA, nested_fields("spec", &[nested_fields("limits", LIMIT_RANGE_ITEM)])];
+const LIMIT_RANGE_FIELD_RULES: Schema =
+    &[TYPE_META, COMMON_METADATA_RULE, nested_fields("spec", &[nested_fields("limits", LIMIT_RANGE_ITEM_FIELD_RULES)])];
 
-const LIMIT_RANGE_ITEM: Schema = &[
+const LIMIT_RANGE_ITEM_FIELD_RULES: Schema = &[
     simulated_fields("default defaultRequest max min type"),
     irrelevant_fields("maxLimitRequestRatio", "it applies to a replacement pod as it did to the original"),
 ];
 
-const RESOURCE_QUOTA: Schema = &[
+const RESOURCE_QUOTA_FIELD_RULES: Schema = &[
     TYPE_META,
-    METADATA,
+    COMMON_METADATA_RULE,
     simulated_fields("status"),
     nested_fields("spec", &[simulated_fields("hard scopeSelector scopes")]),
 ];
 
-const CONFIG_MAP: Schema = &[
+const CONFIG_MAP_FIELD_RULES: Schema = &[
     TYPE_META,
-    METADATA,
+    COMMON_METADATA_RULE,
     simulated_fields("data"),
     irrelevant_fields("binaryData immutable", "they contain no Service address"),
 ];

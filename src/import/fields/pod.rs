@@ -1,79 +1,87 @@
 //! The fields of Pods and pod templates.
 
 use super::annotations;
-use super::common::{BOOKKEEPING_FIELDS, IDENTITY_FIELDS, LABEL_SELECTOR, SELECTOR_REQUIREMENT, TYPE_META};
+use super::common::{
+    BOOKKEEPING_METADATA_RULE, IDENTITY_FIELDS, LABEL_SELECTOR_FIELD_RULES, SELECTOR_REQUIREMENT_FIELD_RULES, TYPE_META,
+};
 use super::rule::{
-    FieldRule, Schema, irrelevant_fields, list_as_unsupported, nested_fields, risky_if_ignored, simulated_fields,
+    FieldRule, Schema, irrelevant_fields, nested_fields, simulated_fields, unsupported_harmless_fields,
+    unsupported_risky_fields,
 };
 use crate::import::tree::YamlRef;
 
-pub(super) const POD: Schema = &[TYPE_META, METADATA, nested_fields("spec", POD_SPEC), simulated_fields("status")];
-pub(super) const POD_TEMPLATE: Schema = &[METADATA, nested_fields("spec", POD_SPEC)];
+pub(super) const POD_FIELD_RULES: Schema =
+    &[TYPE_META, POD_METADATA_RULE, nested_fields("spec", POD_SPEC_FIELD_RULES), simulated_fields("status")];
+pub(super) const POD_TEMPLATE_FIELD_RULES: Schema = &[POD_METADATA_RULE, nested_fields("spec", POD_SPEC_FIELD_RULES)];
 
 /// The toleration that admission adds for unready and unreachable nodes, in seconds.
 /// Source: kubernetes `plugin/pkg/admission/defaulttolerationseconds`.
 const DEFAULT_TOLERATION_SECONDS: i64 = 300;
 
-const NODE_SELECTOR_FIX: &str =
+const NODE_SELECTOR_FIX_HINT: &str =
     "if the pods fit only on some nodes, say so with `node_selector` in the imported scenario";
 
-const METADATA: FieldRule = nested_fields(
+const POD_METADATA_RULE: FieldRule = nested_fields(
     "metadata",
     &[
         IDENTITY_FIELDS,
-        BOOKKEEPING_FIELDS,
+        BOOKKEEPING_METADATA_RULE,
         simulated_fields("deletionTimestamp"),
-        nested_fields("annotations", annotations::POD_ANNOTATIONS),
-        risky_if_ignored(
+        nested_fields("annotations", annotations::POD_ANNOTATION_RULES),
+        unsupported_risky_fields(
             "finalizers",
             "a drain waits until a controller removes the finalizer from the evicted pod",
             "check that the controller removes it promptly",
         )
         .only_when(|field| {
-            field.belongs_to_pod_moved_by_drain() && field.at.list_items().any(|it| !is_job_tracking_finalizer(it))
+            field.belongs_to_pod_moved_by_drain() && field.yaml.list_items().any(|it| !is_job_tracking_finalizer(it))
         }),
     ],
 );
 
-const POD_SPEC: Schema = &[
+const POD_SPEC_FIELD_RULES: Schema = &[
     simulated_fields(
         "hostNetwork nodeName nodeSelector overhead preemptionPolicy priorityClassName terminationGracePeriodSeconds",
     ),
-    nested_fields("containers initContainers", CONTAINER),
-    nested_fields("affinity", AFFINITY),
-    nested_fields("resources", RESOURCES),
-    nested_fields("tolerations", TOLERATION),
-    nested_fields("topologySpreadConstraints", SPREAD_CONSTRAINT),
-    nested_fields("volumes", VOLUME),
-    list_as_unsupported(
+    nested_fields("containers initContainers", CONTAINER_FIELD_RULES),
+    nested_fields("affinity", AFFINITY_FIELD_RULES),
+    nested_fields("resources", CONTAINER_RESOURCES_FIELD_RULES),
+    nested_fields("tolerations", TOLERATION_FIELD_RULES),
+    nested_fields("topologySpreadConstraints", SPREAD_CONSTRAINT_FIELD_RULES),
+    nested_fields("volumes", VOLUME_FIELD_RULES),
+    unsupported_harmless_fields(
         "initContainers",
         "init containers delay pod startup by an unknown time; add that time to `start_up`",
     )
     .only_when(|field| {
         field.belongs_to_pod_moved_by_drain()
-            && field.at.list_items().any(|it| it.text_at("restartPolicy") != Some("Always"))
+            && field.yaml.list_items().any(|it| it.text_at("restartPolicy") != Some("Always"))
     }),
-    risky_if_ignored(
+    unsupported_risky_fields(
         "readinessGates",
         "a replacement pod is not Ready until a controller sets the gate's condition",
         "add the controller's delay to `start_up` in the imported scenario",
     )
-    .only_when(|field| !field.at.list_items().all(is_load_balancer_gate)),
-    risky_if_ignored("resourceClaims", "a replacement pod needs a node with a free device", NODE_SELECTOR_FIX)
-        .only_when(|field| field.belongs_to_pod_moved_by_drain()),
-    risky_if_ignored(
-        "runtimeClassName",
-        "the RuntimeClass can restrict the pods to some nodes and add to their requests",
-        NODE_SELECTOR_FIX,
+    .only_when(|field| !field.yaml.list_items().all(is_load_balancer_gate)),
+    unsupported_risky_fields(
+        "resourceClaims",
+        "a replacement pod needs a node with a free device",
+        NODE_SELECTOR_FIX_HINT,
     )
     .only_when(|field| field.belongs_to_pod_moved_by_drain()),
-    risky_if_ignored(
+    unsupported_risky_fields(
+        "runtimeClassName",
+        "the RuntimeClass can restrict the pods to some nodes and add to their requests",
+        NODE_SELECTOR_FIX_HINT,
+    )
+    .only_when(|field| field.belongs_to_pod_moved_by_drain()),
+    unsupported_risky_fields(
         "schedulerName",
         "another scheduler places the pods, by rules that are not known",
-        NODE_SELECTOR_FIX,
+        NODE_SELECTOR_FIX_HINT,
     )
     .only_when(|field| field.belongs_to_pod_moved_by_drain() && !field.is_one_of(&["default-scheduler"])),
-    risky_if_ignored(
+    unsupported_risky_fields(
         "schedulingGates",
         "a replacement pod stays Pending until a controller removes the gate",
         "add the controller's delay to `start_up` in the imported scenario",
@@ -93,10 +101,10 @@ const POD_SPEC: Schema = &[
     ),
 ];
 
-const CONTAINER: Schema = &[
+const CONTAINER_FIELD_RULES: Schema = &[
     simulated_fields("args command env envFrom image name restartPolicy"),
-    nested_fields("lifecycle", LIFECYCLE),
-    nested_fields("livenessProbe readinessProbe startupProbe", PROBE),
+    nested_fields("lifecycle", LIFECYCLE_FIELD_RULES),
+    nested_fields("livenessProbe readinessProbe startupProbe", PROBE_FIELD_RULES),
     nested_fields(
         "ports",
         &[
@@ -104,9 +112,12 @@ const CONTAINER: Schema = &[
             irrelevant_fields("hostIP", "it can only avoid a port conflict"),
         ],
     ),
-    nested_fields("resources", RESOURCES),
-    list_as_unsupported("imagePullPolicy", "with `Never`, the pods start only on nodes that already have the image")
-        .only_when(|field| field.is_one_of(&["Never"])),
+    nested_fields("resources", CONTAINER_RESOURCES_FIELD_RULES),
+    unsupported_harmless_fields(
+        "imagePullPolicy",
+        "with `Never`, the pods start only on nodes that already have the image",
+    )
+    .only_when(|field| field.is_one_of(&["Never"])),
     irrelevant_fields("resizePolicy restartPolicyRules", "they apply with or without an upgrade"),
     irrelevant_fields(
         "securityContext stdin stdinOnce terminationMessagePath terminationMessagePolicy tty volumeDevices \
@@ -115,31 +126,38 @@ const CONTAINER: Schema = &[
     ),
 ];
 
-const LIFECYCLE: Schema = &[
+const LIFECYCLE_FIELD_RULES: Schema = &[
     nested_fields("preStop", &[simulated_fields("exec httpGet sleep tcpSocket")]),
-    list_as_unsupported("postStart", "the hook delays pod startup by an unknown time; add that time to `start_up`"),
+    unsupported_harmless_fields(
+        "postStart",
+        "the hook delays pod startup by an unknown time; add that time to `start_up`",
+    ),
     simulated_fields("stopSignal"),
 ];
 
-const PROBE: Schema = &[
+const PROBE_FIELD_RULES: Schema = &[
     simulated_fields("failureThreshold initialDelaySeconds periodSeconds successThreshold timeoutSeconds"),
     irrelevant_fields("exec grpc httpGet tcpSocket", "every kind of probe passes once the process serves"),
     irrelevant_fields("terminationGracePeriodSeconds", "it applies to restarts, not to evictions"),
 ];
 
-const RESOURCES: Schema = &[
-    nested_fields("limits requests", QUANTITIES),
+const CONTAINER_RESOURCES_FIELD_RULES: Schema = &[
+    nested_fields("limits requests", RESOURCE_LIST_FIELD_RULES),
     irrelevant_fields("claims", "the pod's `resourceClaims` is reported"),
 ];
 
-const QUANTITIES: Schema = &[
+const RESOURCE_LIST_FIELD_RULES: Schema = &[
     simulated_fields("cpu memory"),
-    list_as_unsupported("ephemeral-storage", "every node is assumed to have enough ephemeral storage"),
-    risky_if_ignored("*", "a replacement pod needs a node with enough of this resource", NODE_SELECTOR_FIX)
-        .only_when(|field| field.belongs_to_pod_moved_by_drain() && !field.is_one_of(&["0"])),
+    unsupported_harmless_fields("ephemeral-storage", "every node is assumed to have enough ephemeral storage"),
+    unsupported_risky_fields(
+        "*",
+        "a replacement pod needs a node with enough of this resource",
+        NODE_SELECTOR_FIX_HINT,
+    )
+    .only_when(|field| field.belongs_to_pod_moved_by_drain() && !field.is_one_of(&["0"])),
 ];
 
-const AFFINITY: Schema = &[
+const AFFINITY_FIELD_RULES: Schema = &[
     nested_fields(
         "nodeAffinity",
         &[
@@ -147,62 +165,68 @@ const AFFINITY: Schema = &[
                 REQUIRED_TERMS_KEY,
                 &[nested_fields(
                     "nodeSelectorTerms",
-                    &[nested_fields("matchExpressions matchFields", SELECTOR_REQUIREMENT)],
+                    &[nested_fields("matchExpressions matchFields", SELECTOR_REQUIREMENT_FIELD_RULES)],
                 )],
             ),
-            list_as_unsupported(PREFERRED_TERMS_KEY, "preferred node affinity is ignored when pods are scheduled"),
+            unsupported_harmless_fields(
+                PREFERRED_TERMS_KEY,
+                "preferred node affinity is ignored when pods are scheduled",
+            ),
         ],
     ),
     nested_fields(
         "podAffinity",
         &[
-            nested_fields(REQUIRED_TERMS_KEY, POD_AFFINITY_TERM),
-            list_as_unsupported(PREFERRED_TERMS_KEY, "preferred pod affinity is ignored when pods are scheduled"),
+            nested_fields(REQUIRED_TERMS_KEY, POD_AFFINITY_TERM_FIELD_RULES),
+            unsupported_harmless_fields(
+                PREFERRED_TERMS_KEY,
+                "preferred pod affinity is ignored when pods are scheduled",
+            ),
         ],
     ),
     nested_fields(
         "podAntiAffinity",
-        &[nested_fields(REQUIRED_TERMS_KEY, POD_AFFINITY_TERM), simulated_fields(PREFERRED_TERMS_KEY)],
+        &[nested_fields(REQUIRED_TERMS_KEY, POD_AFFINITY_TERM_FIELD_RULES), simulated_fields(PREFERRED_TERMS_KEY)],
     ),
 ];
 
 const REQUIRED_TERMS_KEY: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 const PREFERRED_TERMS_KEY: &str = "preferredDuringSchedulingIgnoredDuringExecution";
 
-const POD_AFFINITY_TERM: Schema = &[
+const POD_AFFINITY_TERM_FIELD_RULES: Schema = &[
     simulated_fields("matchLabelKeys mismatchLabelKeys namespaces topologyKey"),
-    nested_fields("labelSelector namespaceSelector", LABEL_SELECTOR),
+    nested_fields("labelSelector namespaceSelector", LABEL_SELECTOR_FIELD_RULES),
 ];
 
-const SPREAD_CONSTRAINT: Schema = &[
+const SPREAD_CONSTRAINT_FIELD_RULES: Schema = &[
     simulated_fields(
         "matchLabelKeys maxSkew minDomains nodeAffinityPolicy nodeTaintsPolicy topologyKey whenUnsatisfiable",
     ),
-    nested_fields("labelSelector", LABEL_SELECTOR),
+    nested_fields("labelSelector", LABEL_SELECTOR_FIELD_RULES),
 ];
 
-const TOLERATION: Schema = &[
+const TOLERATION_FIELD_RULES: Schema = &[
     simulated_fields("effect key value"),
-    risky_if_ignored(
+    unsupported_risky_fields(
         "operator",
         "only `Equal` and `Exists` are simulated",
         "set `tolerations` in the imported scenario",
     )
     .only_when(|field| !field.is_one_of(&["Equal", "Exists"])),
-    list_as_unsupported(
+    unsupported_harmless_fields(
         "tolerationSeconds",
         "all pods share one value; set it with `cluster.control_plane.controllers.toleration`",
     )
-    .only_when(|field| field.at.as_int() != Some(DEFAULT_TOLERATION_SECONDS)),
+    .only_when(|field| field.yaml.as_int() != Some(DEFAULT_TOLERATION_SECONDS)),
 ];
 
-const VOLUME: Schema = &[
+const VOLUME_FIELD_RULES: Schema = &[
     simulated_fields("emptyDir hostPath name persistentVolumeClaim"),
-    list_as_unsupported(
+    unsupported_harmless_fields(
         "csi ephemeral",
         "mounting the volume delays pod startup by an unknown time; add that time to `start_up`",
     ),
-    risky_if_ignored(
+    unsupported_risky_fields(
         "awsElasticBlockStore azureDisk cinder fc flexVolume flocker gcePersistentDisk iscsi photonPersistentDisk \
          portworxVolume rbd scaleIO storageos vsphereVolume",
         "a replacement pod waits until the disk is detached from the old node, and may be limited to its zone",

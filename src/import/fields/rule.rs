@@ -15,63 +15,63 @@ pub(super) enum FieldHandling {
     Irrelevant,
     /// The field's children have their own rules. For a list, the rules apply to each item.
     Nested(Schema),
-    /// The rest of the key, after the rule's prefix, is looked up in these rules.
-    Prefixed(Schema),
+    /// The rest of the key after the matched prefix is looked up in the contained field rules.
+    NestedAfterPrefix(Schema),
     /// The field is not simulated, but does not affect the verdict, because ignoring it is conservative or an assumed
     /// value covers it.
-    Listed { effect: &'static str },
+    UnsupportedHarmless { effect: &'static str },
     /// The field is unsupported, and ignoring it could hide a violation.
-    Gap { effect: &'static str, fix: &'static str },
-    /// Treated like a field without a rule. Reserves an annotation prefix in a map that allows any other key.
+    UnsupportedRisky { effect: &'static str, fix: &'static str },
+    /// The field is treated as unknown. Used for annotation prefixes under which unrecognized keys must not be ignored.
     Unclassified,
 }
 
 /// A field that is present in the input.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct InputField<'a> {
-    pub(super) at: YamlRef<'a>,
+    pub(super) yaml: YamlRef<'a>,
     pub(super) object: Object<'a>,
     /// Whether the pods that the object runs or selects belong to DaemonSets, which a drain does not move.
-    pub(super) is_per_node: bool,
+    pub(super) is_for_daemon_set: bool,
 }
 
 impl InputField<'_> {
     pub(super) fn is_one_of(&self, values: &[&str]) -> bool {
-        self.at.text().is_some_and(|text| values.contains(&text))
+        self.yaml.text().is_some_and(|text| values.contains(&text))
     }
 
     /// Whether the value is anything but `false` or `disabled`.
     pub(super) fn is_enabled(&self) -> bool {
-        self.at.as_bool() != Some(false) && !self.is_one_of(&["disabled"])
+        self.yaml.as_bool() != Some(false) && !self.is_one_of(&["disabled"])
     }
 
     pub(super) fn belongs_to_pod_moved_by_drain(&self) -> bool {
-        !self.is_per_node
+        !self.is_for_daemon_set
     }
 }
 
-/// Assigns a class to the fields with the given names.
+/// A rule that says how the import handles the named manifest fields, such as simulating or ignoring them.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FieldRule {
     /// Field names, separated by spaces. A name may start or end with `*`, which matches any text.
-    names: &'static str,
-    pub(super) class: FieldHandling,
+    field_patterns: &'static str,
+    pub(super) handling: FieldHandling,
     /// Decides whether to report the field. Returns false if the value is the default or is harmless for this object.
-    pub(super) applies: fn(&InputField<'_>) -> bool,
+    pub(super) should_report: fn(&InputField<'_>) -> bool,
 }
 
 impl FieldRule {
     const fn new(names: &'static str, class: FieldHandling) -> FieldRule {
-        FieldRule { names, class, applies: |_| true }
+        FieldRule { field_patterns: names, handling: class, should_report: |_| true }
     }
 
     /// Reports the field only if `applies` returns true.
     pub(super) const fn only_when(self, applies: fn(&InputField<'_>) -> bool) -> FieldRule {
-        FieldRule { applies, ..self }
+        FieldRule { should_report: applies, ..self }
     }
 
     fn field_names(&self) -> impl Iterator<Item = &'static str> + use<> {
-        self.names.split_ascii_whitespace()
+        self.field_patterns.split_ascii_whitespace()
     }
 
     fn matches_wildcard_name(&self, key: &str) -> bool {
@@ -89,7 +89,9 @@ pub(super) fn rules_for_key(schema: Schema, key: &str) -> Vec<&'static FieldRule
         rules.extend(schema.iter().find(|rule| rule.matches_wildcard_name(key)));
     }
     match rules[..] {
-        [FieldRule { names, class: FieldHandling::Prefixed(rest), .. }] => rules_for_key(rest, &key[names.len() - 1..]),
+        [FieldRule { field_patterns: names, handling: FieldHandling::NestedAfterPrefix(rest), .. }] => {
+            rules_for_key(rest, &key[names.len() - 1..])
+        }
         _ => rules,
     }
 }
@@ -109,16 +111,20 @@ pub(super) const fn nested_fields(names: &'static str, schema: Schema) -> FieldR
 }
 
 /// Classifies the keys with a prefix by looking up the rest in `schema`. `pattern` is the prefix followed by `*`.
-pub(super) const fn keys_with_prefix(pattern: &'static str, schema: Schema) -> FieldRule {
-    FieldRule::new(pattern, FieldHandling::Prefixed(schema))
+pub(super) const fn prefixed_keys_rule(pattern: &'static str, schema: Schema) -> FieldRule {
+    FieldRule::new(pattern, FieldHandling::NestedAfterPrefix(schema))
 }
 
-pub(super) const fn list_as_unsupported(names: &'static str, effect: &'static str) -> FieldRule {
-    FieldRule::new(names, FieldHandling::Listed { effect })
+pub(super) const fn unsupported_harmless_fields(names: &'static str, effect: &'static str) -> FieldRule {
+    FieldRule::new(names, FieldHandling::UnsupportedHarmless { effect })
 }
 
-pub(super) const fn risky_if_ignored(names: &'static str, effect: &'static str, fix: &'static str) -> FieldRule {
-    FieldRule::new(names, FieldHandling::Gap { effect, fix })
+pub(super) const fn unsupported_risky_fields(
+    names: &'static str,
+    effect: &'static str,
+    fix: &'static str,
+) -> FieldRule {
+    FieldRule::new(names, FieldHandling::UnsupportedRisky { effect, fix })
 }
 
 pub(super) const fn unclassified_fields(names: &'static str) -> FieldRule {

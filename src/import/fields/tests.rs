@@ -6,11 +6,13 @@ use super::objects::field_rules_for_kind;
 use super::rule::{FieldHandling, Schema, rules_for_key};
 use crate::import::kinds::Kind;
 
-const API_FIELDS: &str = include_str!("api_fields.txt");
+const KUBERNETES_API_FIELD_LISTING: &str = include_str!("api_fields.txt");
 
-/// The words after `keyword` in each line that starts with it.
-fn words_after_line_keyword(keyword: &str) -> impl Iterator<Item = Vec<&'static str>> {
-    API_FIELDS.lines().filter_map(move |line| Some(line.strip_prefix(keyword)?.split_whitespace().collect()))
+/// The words after `line_prefix` in each line that starts with it.
+fn api_listing_records_of_type(line_prefix: &str) -> impl Iterator<Item = Vec<&'static str>> {
+    KUBERNETES_API_FIELD_LISTING
+        .lines()
+        .filter_map(move |line| Some(line.strip_prefix(line_prefix)?.split_whitespace().collect()))
 }
 
 /// The paths below an API type that `schema` does not classify.
@@ -21,7 +23,7 @@ fn unclassified_field_paths(types: &BTreeMap<&str, Vec<&str>>, type_name: &str, 
         let rules = rules_for_key(schema, key);
         paths.extend(rules.is_empty().then(|| key.to_owned()));
         for rule in rules {
-            if let (FieldHandling::Nested(inner), Some(type_name)) = (rule.class, of_type) {
+            if let (FieldHandling::Nested(inner), Some(type_name)) = (rule.handling, of_type) {
                 paths.extend(
                     unclassified_field_paths(types, type_name, inner).iter().map(|path| format!("{key}.{path}")),
                 );
@@ -32,19 +34,19 @@ fn unclassified_field_paths(types: &BTreeMap<&str, Vec<&str>>, type_name: &str, 
 }
 
 fn fields_by_api_type() -> BTreeMap<&'static str, Vec<&'static str>> {
-    words_after_line_keyword("type ").map(|words| (words[0], words[1..].to_vec())).collect()
+    api_listing_records_of_type("type ").map(|words| (words[0], words[1..].to_vec())).collect()
 }
 
 #[test]
 fn every_field_of_the_api_is_classified() {
     let (types, mut missing) = (fields_by_api_type(), Vec::new());
-    for words in words_after_line_keyword("kind ") {
+    for words in api_listing_records_of_type("kind ") {
         let (group, kind) = words[0].split_once('/').unwrap();
         let schema =
             field_rules_for_kind(Kind::classify(group, kind), kind).unwrap_or_else(|| panic!("{kind} has no rules"));
         missing.extend(unclassified_field_paths(&types, words[1], schema).iter().map(|path| format!("{kind}.{path}")));
     }
-    assert!(words_after_line_keyword("kind ").count() > 20);
+    assert!(api_listing_records_of_type("kind ").count() > 20);
     assert_eq!(missing, Vec::<String>::new());
 }
 

@@ -33,7 +33,7 @@ pub(super) fn report_unlisted_resources(
     let without_pods = LazyCell::new(|| schema::kinds_without_pods(&fetch_openapi()));
     let could_change_verdict = |resource: &ApiResource| {
         let (kind, name) = (resource.classify_kind(), resource.qualified_kind());
-        let is_read = resource.is_built_in() || !matches!(kind, Kind::Idle | Kind::Other);
+        let is_read = resource.is_built_in() || !matches!(kind, Kind::Irrelevant | Kind::Other);
         is_read || workload_owners.contains(&name) || (kind == Kind::Other && !without_pods.contains(&name))
     };
     let (needed, harmless): (Vec<&UnlistedResource<'_>>, Vec<&UnlistedResource<'_>>) =

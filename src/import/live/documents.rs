@@ -11,15 +11,15 @@ use crate::import::tree::{YamlNode, YamlRef, YamlValue};
 pub(super) const CLUSTER_FILE_NAME: &str = "<cluster>";
 
 /// Cluster API puts this annotation on the Nodes that it manages, and the same label on a cluster's objects.
-const CLUSTER_NAME: &str = "cluster.x-k8s.io/cluster-name";
+const CAPI_CLUSTER_NAME_KEY: &str = "cluster.x-k8s.io/cluster-name";
 /// The Node annotation that holds the namespace of the cluster's Cluster API objects.
-const CLUSTER_NAMESPACE: &str = "cluster.x-k8s.io/cluster-namespace";
+const CAPI_CLUSTER_NAMESPACE_ANNOTATION: &str = "cluster.x-k8s.io/cluster-namespace";
 
 /// The error when kubectl prints something other than one complete List.
 #[derive(Debug)]
 pub(super) struct NotAKubernetesList;
 
-/// Adds the items of the Lists to `files`.
+/// Parses each of kubectl's outputs as a JSON `List`, and adds its items to `files`.
 pub(super) fn add_list_items(files: &mut Files, kubectl_outputs: Vec<Vec<u8>>) -> Result<(), NotAKubernetesList> {
     let mut objects = Vec::new();
     for list in kubectl_outputs {
@@ -32,14 +32,14 @@ pub(super) fn add_list_items(files: &mut Files, kubectl_outputs: Vec<Vec<u8>>) -
         let name = std::iter::once(CLUSTER_FILE_NAME).chain(parts.into_iter().flatten()).collect::<Vec<_>>().join("/");
         let lines_before = node.line.saturating_sub(1);
         shift_line_numbers(&mut node, lines_before);
-        files.documents.push(Document { file: files.names.len() as u32, node });
-        files.names.push(name);
+        files.documents.push(Document { file_index: files.file_names.len() as u32, node });
+        files.file_names.push(name);
     }
     Ok(())
 }
 
 fn root_yaml_ref(node: &YamlNode) -> YamlRef<'_> {
-    YamlRef { file: 0, node }
+    YamlRef { file_index: 0, node }
 }
 
 fn parse_list_items(output: Vec<u8>) -> Option<Vec<YamlNode>> {
@@ -73,7 +73,7 @@ impl CapiClusterId {
     fn from_node_annotations(object: YamlRef<'_>) -> Option<CapiClusterId> {
         let annotations = object.get("metadata.annotations").filter(|_| object.text_at("kind") == Some("Node"))?;
         let text = |key| Some(annotations.field(key)?.text()?.to_owned());
-        Some(CapiClusterId { namespace: text(CLUSTER_NAMESPACE)?, name: text(CLUSTER_NAME)? })
+        Some(CapiClusterId { namespace: text(CAPI_CLUSTER_NAMESPACE_ANNOTATION)?, name: text(CAPI_CLUSTER_NAME_KEY)? })
     }
 }
 
@@ -85,7 +85,9 @@ fn describes_another_cluster(object: YamlRef<'_>, imported_cluster: Option<&Capi
     }
     let cluster = match object.text_at("kind") {
         Some("Cluster") => object.text_at("metadata.name"),
-        _ => object.text_at("spec.clusterName").or_else(|| object.get("metadata.labels")?.field(CLUSTER_NAME)?.text()),
+        _ => object
+            .text_at("spec.clusterName")
+            .or_else(|| object.get("metadata.labels")?.field(CAPI_CLUSTER_NAME_KEY)?.text()),
     };
     imported_cluster.is_none_or(|imported_cluster| {
         object.text_at("metadata.namespace") != Some(&imported_cluster.namespace)
@@ -116,7 +118,7 @@ mod tests {
     }
 
     fn document_names(files: &Files) -> Vec<&str> {
-        files.documents.iter().map(|document| files.names[document.file as usize].as_str()).collect()
+        files.documents.iter().map(|document| files.file_names[document.file_index as usize].as_str()).collect()
     }
 
     #[test]
@@ -128,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn output_that_is_empty_or_cut_off_is_not_an_empty_cluster() {
+    fn empty_or_truncated_kubectl_output_is_rejected() {
         for output in ["", "{}", r#"{"apiVersion": "v1", "items": [{"kind": "Pod"}"#] {
             assert!(add_list_items(&mut Files::default(), vec![output.into()]).is_err(), "{output}");
         }
@@ -140,7 +142,7 @@ mod tests {
             let metadata = json!({ "name": name, "namespace": "fleet" });
             json!({ "apiVersion": "cluster.x-k8s.io/v1beta1", "kind": "Cluster", "metadata": metadata })
         };
-        let metadata = json!({ "name": "n", "annotations": { CLUSTER_NAME: "hub", CLUSTER_NAMESPACE: "fleet" } });
+        let metadata = json!({ "name": "n", "annotations": { CAPI_CLUSTER_NAME_KEY: "hub", CAPI_CLUSTER_NAMESPACE_ANNOTATION: "fleet" } });
         let node = json!({ "apiVersion": "v1", "kind": "Node", "metadata": metadata });
         assert!(document_names(&files_from_items(&[cluster("edge"), cluster("hub")])).is_empty());
         let self_managed = files_from_items(&[cluster("edge"), cluster("hub"), node]);

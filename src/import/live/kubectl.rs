@@ -15,7 +15,7 @@ use crate::import::versions::parse_version_and_has_patch;
 
 /// Limit for each HTTP request; kubectl lists in pages. Estimate: many times what a loaded API server needs for one
 /// page.
-const REQUEST_TIMEOUT: &str = "--request-timeout=30s";
+const REQUEST_TIMEOUT_FLAG: &str = "--request-timeout=30s";
 /// Time limit for the first kubectl call. The request timeout does not cover a credential plugin that waits for a
 /// login. Estimate.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(120);
@@ -23,13 +23,13 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(120);
 const CALL_TIMEOUT: Duration = Duration::from_secs(1800);
 
 /// The prefix of an error that the API server returned. The rest of the line can quote an object.
-const SERVER_ERROR: &str = "Error from server";
+const SERVER_ERROR_PREFIX: &str = "Error from server";
 /// Prefixes of errors about the connection or the login, which never quote an object.
 const CONNECTION_ERRORS: [&str; 3] =
     ["Unable to connect to the server", "The connection to the server", "error: You must be logged in"];
 /// The text in kubectl's error output that precedes the aggregated APIs that did not answer, each as `GROUP/VERSION:
 /// cause`.
-const INCOMPLETE_DISCOVERY: &str = "unable to retrieve the complete list of server APIs:";
+const INCOMPLETE_DISCOVERY_MESSAGE: &str = "unable to retrieve the complete list of server APIs:";
 
 /// A resource that the API server did not list.
 #[derive(Debug)]
@@ -40,7 +40,7 @@ pub(super) struct UnlistedResource<'r> {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum ListFailure {
-    /// The user lacks the `list_in_all_namespaces` permission. The error usually names the user.
+    /// RBAC denies listing the resource in all namespaces. The error usually names the user.
     Forbidden { user: Option<String> },
     /// The server failed, typically because the conversion webhook of a custom resource is down.
     ServerError,
@@ -57,15 +57,15 @@ pub(super) struct ListResults<'r> {
 /// The user's kubectl, bound to a context whose cluster has answered.
 pub(super) struct Kubectl<'a> {
     context: &'a str,
-    stop: &'a AtomicBool,
+    cancel_flag: &'a AtomicBool,
     /// Lines that a wrapper script or a credential plugin prints on stderr even when a call succeeds.
-    notices: BTreeSet<String>,
+    harmless_stderr_lines: BTreeSet<String>,
 }
 
 impl<'a> Kubectl<'a> {
     /// Asks for the server version, which also tests the context and the connection.
     pub(super) fn connect(context: &'a str, cancel_flag: &'a AtomicBool) -> Result<(Kubectl<'a>, Version), Message> {
-        let mut kubectl = Kubectl { context, stop: cancel_flag, notices: BTreeSet::new() };
+        let mut kubectl = Kubectl { context, cancel_flag, harmless_stderr_lines: BTreeSet::new() };
         let output = kubectl.run_with_context(&["version", "--output=json"], CONNECT_TIMEOUT)?;
         if !output.succeeded {
             return Err(kubectl.connection_failed_error(&output));
@@ -73,7 +73,7 @@ impl<'a> Kubectl<'a> {
         let printed: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
         let found = printed["serverVersion"]["gitVersion"].as_str().and_then(parse_version_and_has_patch);
         let (server_version, _) = found.ok_or_else(|| kubectl.unexpected_output_error("version"))?;
-        kubectl.notices = output.stderr.lines().map(|line| line.trim().to_owned()).collect();
+        kubectl.harmless_stderr_lines = output.stderr.lines().map(|line| line.trim().to_owned()).collect();
         Ok((kubectl, server_version))
     }
 
@@ -81,7 +81,7 @@ impl<'a> Kubectl<'a> {
     pub(super) fn discover_api_resources(&self) -> Result<DiscoveredResources, Message> {
         let output = self.run_with_context(&["api-resources", "--verbs=list", "--no-headers"], CALL_TIMEOUT)?;
         let incomplete =
-            self.stderr_failure_lines(&output).find_map(|line| Some(line.split_once(INCOMPLETE_DISCOVERY)?.1));
+            self.stderr_failure_lines(&output).find_map(|line| Some(line.split_once(INCOMPLETE_DISCOVERY_MESSAGE)?.1));
         if !output.succeeded && incomplete.is_none() {
             return Err(self.connection_failed_error(&output));
         }
@@ -119,7 +119,7 @@ impl<'a> Kubectl<'a> {
             results.unlisted.extend(denied);
             return Ok(());
         }
-        let only_server_errors = !errors.is_empty() && errors.iter().all(|line| line.starts_with(SERVER_ERROR));
+        let only_server_errors = !errors.is_empty() && errors.iter().all(|line| line.starts_with(SERVER_ERROR_PREFIX));
         match resources {
             &[resource] if only_server_errors && !resource.is_built_in() => {
                 results.unlisted.push(UnlistedResource { resource, cause: ListFailure::ServerError });
@@ -147,8 +147,8 @@ impl<'a> Kubectl<'a> {
 
     fn run_with_context(&self, arguments: &[&str], timeout: Duration) -> Result<ProgramOutput, Message> {
         let mut command = subprocess::kubectl_command();
-        command.args(arguments).arg(format!("--context={}", self.context)).arg(REQUEST_TIMEOUT);
-        subprocess::run_with_timeout(&mut command, timeout, self.stop)
+        command.args(arguments).arg(format!("--context={}", self.context)).arg(REQUEST_TIMEOUT_FLAG);
+        subprocess::run_with_timeout(&mut command, timeout, self.cancel_flag)
             .map_err(|error| error.to_message("kubectl", &self.context_flag()))
     }
 
@@ -156,7 +156,11 @@ impl<'a> Kubectl<'a> {
     /// is never mistaken for a complete one.
     fn stderr_failure_lines<'o>(&self, output: &'o ProgramOutput) -> impl Iterator<Item = &'o str> {
         let is_harmless = |line: &str| line.is_empty() || line.starts_with("Warning:") || is_klog_line(line);
-        output.stderr.lines().map(str::trim).filter(move |line| !is_harmless(line) && !self.notices.contains(*line))
+        output
+            .stderr
+            .lines()
+            .map(str::trim)
+            .filter(move |line| !is_harmless(line) && !self.harmless_stderr_lines.contains(*line))
     }
 
     /// Builds the error for a call that reads no objects, whose stderr is therefore safe to show.
@@ -173,8 +177,8 @@ impl<'a> Kubectl<'a> {
     /// Builds the error for a failed list, with only the parts of stderr that cannot quote an object.
     fn list_failed_error(&self, resource_names: &str, errors: &[&str]) -> Message {
         let connection = errors.iter().find(|line| CONNECTION_ERRORS.iter().any(|start| line.starts_with(start)));
-        let status = || errors.iter().rfind(|line| line.starts_with(SERVER_ERROR))?.split(':').next();
-        let is_status_enough = errors.iter().all(|line| line.starts_with(SERVER_ERROR));
+        let status = || errors.iter().rfind(|line| line.starts_with(SERVER_ERROR_PREFIX))?.split(':').next();
+        let is_status_enough = errors.iter().all(|line| line.starts_with(SERVER_ERROR_PREFIX));
         let cause = connection.copied().or_else(|| status().filter(|_| is_status_enough));
         self.error_message(format!(
             "kubectl cannot list the cluster's objects: {}",
@@ -203,13 +207,14 @@ fn is_klog_line(line: &str) -> bool {
 
 /// Parses the denied resource from an error such as `User "jo" cannot list resource "nodes" in API group ""`.
 fn parse_forbidden_error<'r>(line: &str, resources: &[&'r ApiResource]) -> Option<UnlistedResource<'r>> {
-    let message = line.strip_prefix(SERVER_ERROR)?.strip_prefix(" (Forbidden)")?;
+    let message = line.strip_prefix(SERVER_ERROR_PREFIX)?.strip_prefix(" (Forbidden)")?;
     let quoted_after = |words: &str| {
         let (_, rest) = message.split_once(words)?;
         serde_json::Deserializer::from_str(rest).into_iter::<String>().next()?.ok()
     };
     let resource = match resources {
-        // With one resource, do not parse the message: a proxy or an authorization webhook may word it differently.
+        // If only one resource was requested, it is the denied one. Do not parse the error: a proxy or an authorization
+        // webhook may word it differently.
         &[only] => only,
         _ => {
             let (name, group) = (quoted_after("cannot list resource ")?, quoted_after(" in API group ")?);

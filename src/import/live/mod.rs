@@ -24,7 +24,7 @@ pub use resources::GATHER;
 const RESOURCES_PER_CALL: usize = 200;
 
 /// Only warnings about pods can report a failed hook, and a busy cluster has very many other Events.
-const EVENT_FILTER: &str = "--field-selector=type=Warning,involvedObject.kind=Pod";
+const POD_WARNING_EVENT_SELECTOR_FLAG: &str = "--field-selector=type=Warning,involvedObject.kind=Pod";
 
 /// Information from a live cluster other than its objects.
 #[derive(Clone, Debug)]
@@ -38,14 +38,14 @@ pub(super) struct LiveClusterInfo {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ServerVersion {
     pub(super) version: Version,
-    pub(super) spot: Location,
+    pub(super) location: Location,
 }
 
 impl Files {
     /// A ClusterRole and its binding, as YAML, that grant exactly the kinds reported with
     /// [`code::DENIED`](super::code::DENIED). `None` unless RBAC denied such a kind.
     pub fn cluster_role(&self) -> Option<&str> {
-        self.live.as_ref()?.cluster_role.as_deref()
+        self.live_cluster.as_ref()?.cluster_role.as_deref()
     }
 }
 
@@ -59,7 +59,7 @@ pub(super) fn read_live_cluster(context: &str, files: &mut Files, cancel_flag: &
         built_in.into_iter().partition(|resource| resource.kind == "Event");
     let mut listing = ListResults::default();
     kubectl.list_in_all_namespaces(&built_in, &[], &mut listing)?;
-    kubectl.list_in_all_namespaces(&events, &[EVENT_FILTER], &mut listing)?;
+    kubectl.list_in_all_namespaces(&events, &[POD_WARNING_EVENT_SELECTOR_FLAG], &mut listing)?;
     custom.chunks(RESOURCES_PER_CALL).try_for_each(|chunk| kubectl.list_in_all_namespaces(chunk, &[], &mut listing))?;
 
     let first = files.documents.len();
@@ -70,10 +70,12 @@ pub(super) fn read_live_cluster(context: &str, files: &mut Files, cancel_flag: &
     files.messages.extend(report.warnings);
     files.messages.extend(discovery.unavailable_groups.iter().map(|group| denied::unavailable_group_warning(group)));
 
-    let spot = Location { file: files.names.len() as u32, line: 1 };
-    files.names.push(format!("{}/version", documents::CLUSTER_FILE_NAME));
-    files.live =
-        Some(LiveClusterInfo { server_version: ServerVersion { version, spot }, cluster_role: report.cluster_role });
+    let spot = Location { file: files.file_names.len() as u32, line: 1 };
+    files.file_names.push(format!("{}/version", documents::CLUSTER_FILE_NAME));
+    files.live_cluster = Some(LiveClusterInfo {
+        server_version: ServerVersion { version, location: spot },
+        cluster_role: report.cluster_role,
+    });
     Ok(())
 }
 

@@ -1,4 +1,4 @@
-//! Decides which of a cluster's resources are listed.
+//! Decides which API resources are fetched from a live cluster with `kubectl get`.
 
 use std::collections::BTreeSet;
 
@@ -41,10 +41,10 @@ const BUILT_IN_GROUPS: [&str; 17] = [
 ];
 
 /// Built-in groups that serve a second copy of another group's objects.
-const ALIAS_GROUPS: [&str; 2] = ["events.k8s.io", "extensions"];
+const DUPLICATE_ALIAS_API_GROUPS: [&str; 2] = ["events.k8s.io", "extensions"];
 
 /// A custom kind or group whose lower-case name contains one of these words may hold credentials.
-const SECRET_WORDS: [&str; 6] = ["secret", "credential", "password", "token", "oauth", "kubeconfig"];
+const SECRET_KIND_KEYWORDS: [&str; 6] = ["secret", "credential", "password", "token", "oauth", "kubeconfig"];
 
 /// Endings of custom kinds that hold key material or node bootstrap data.
 const SECRET_KIND_SUFFIXES: [&str; 6] =
@@ -54,8 +54,9 @@ const SECRET_KIND_SUFFIXES: [&str; 6] =
 const REPORT_KIND_SUFFIXES: [&str; 8] =
     ["Report", "Metrics", "Event", "Run", "Workflow", "CiliumEndpoint", "CiliumEndpointSlice", "CiliumIdentity"];
 
-/// Groups, with their subgroups, that hold only login state (Dex), measurements, scan results or catalogs.
-const SKIPPED_GROUPS: [&str; 6] = [
+/// API groups that are never listed, nor are their subgroups: they hold only login state (Dex), metrics, scan results
+/// or catalogs.
+const SKIPPED_API_GROUPS: [&str; 6] = [
     "dex.coreos.com",
     "metrics.k8s.io",
     "softwarecomposition.kubescape.io",
@@ -104,14 +105,14 @@ impl ApiResource {
     fn should_list(&self) -> bool {
         if self.is_built_in() {
             let is_read = built_in_resources!().split(',').any(|name| name == self.name);
-            return is_read && !ALIAS_GROUPS.contains(&self.group.as_str());
+            return is_read && !DUPLICATE_ALIAS_API_GROUPS.contains(&self.group.as_str());
         }
         // The objects that an Argo CD or Flux resource deploys are in the cluster, and its Helm values may be secret.
-        if self.classify_kind() == Kind::Unrendered {
+        if self.classify_kind() == Kind::ManifestGenerator {
             return false;
         }
         let name = self.qualified_kind().to_lowercase();
-        !(SECRET_WORDS.iter().any(|word| name.contains(word))
+        !(SECRET_KIND_KEYWORDS.iter().any(|word| name.contains(word))
             || SECRET_KIND_SUFFIXES.iter().chain(&REPORT_KIND_SUFFIXES).any(|ending| self.kind.ends_with(ending))
             || is_skipped_group(&self.group))
     }
@@ -119,7 +120,7 @@ impl ApiResource {
 
 fn is_skipped_group(group: &str) -> bool {
     let prefix = |skipped: &&str| group.strip_suffix(*skipped);
-    SKIPPED_GROUPS.iter().filter_map(prefix).any(|prefix| prefix.is_empty() || prefix.ends_with('.'))
+    SKIPPED_API_GROUPS.iter().filter_map(prefix).any(|prefix| prefix.is_empty() || prefix.ends_with('.'))
 }
 
 /// The argument of `kubectl get` for these resources.
@@ -161,18 +162,18 @@ mod tests {
     /// `kubectl api-resources --verbs=list --no-headers` on a Kubernetes 1.34 control plane.
     const BUILT_IN_API_RESOURCES: &str = include_str!("../../../tests/command/stand_in/api-resources.txt");
 
-    fn discovery_with_rows(rows: &str) -> DiscoveredResources {
+    fn discovered_built_ins_plus_rows(rows: &str) -> DiscoveredResources {
         DiscoveredResources::parse_api_resources_output(&format!("{BUILT_IN_API_RESOURCES}{rows}"), std::iter::empty())
             .unwrap()
     }
 
     #[test]
     fn every_built_in_kind_that_the_import_reads_is_listed_once() {
-        let all = discovery_with_rows("");
+        let all = discovered_built_ins_plus_rows("");
         assert!(all.served.len() > 50 && all.served.iter().all(ApiResource::is_built_in));
         let gathered: Vec<&str> = GATHER.split(' ').nth(2).unwrap().split(',').collect();
         for resource in
-            all.served.iter().filter(|resource| !matches!(resource.classify_kind(), Kind::Idle | Kind::Other))
+            all.served.iter().filter(|resource| !matches!(resource.classify_kind(), Kind::Irrelevant | Kind::Other))
         {
             assert!(gathered.contains(&resource.name.as_str()), "add {} to built_in_resources!", resource.name);
         }
@@ -201,7 +202,7 @@ mod tests {
             ("custom.metrics.k8s.io/v1beta2", "MetricValueList", false),
             ("argoproj.io/v1alpha1", "Application", false),
         ] {
-            let all = discovery_with_rows(&format!("things  th,ts  {api_version}  true  {kind}\n"));
+            let all = discovered_built_ins_plus_rows(&format!("things  th,ts  {api_version}  true  {kind}\n"));
             assert_eq!(all.resources_to_list().any(|resource| resource.name == "things"), is_listed, "{kind}");
         }
     }

@@ -6,10 +6,11 @@ use serde::Deserialize;
 use serde_json::Value;
 
 /// Substrings of lower-case field names, at any depth, that suggest that a resource declares pods.
-const POD_WORDS: [&str; 7] = ["replica", "instances", "nodecount", "containers", "podtemplate", "podspec", "image"];
+const POD_DECLARING_FIELD_SUBSTRINGS: [&str; 7] =
+    ["replica", "instances", "nodecount", "containers", "podtemplate", "podspec", "image"];
 
 /// Fields directly under `spec` that operators use for a pod count or a pod template.
-const POD_FIELDS: [&str; 4] = ["size", "nodes", "members", "template"];
+const POD_DECLARING_SPEC_FIELDS: [&str; 4] = ["size", "nodes", "members", "template"];
 
 #[derive(Deserialize)]
 struct OpenApiDocument {
@@ -37,7 +38,7 @@ fn schema_may_declare_pods(kind_schema: &Value) -> bool {
     let mut fields = kind_schema["properties"].as_object().into_iter().flatten();
     is_free_form(kind_schema)
         || (!spec.is_null() && is_free_form(spec))
-        || POD_FIELDS.iter().any(|field| !spec["properties"][field].is_null())
+        || POD_DECLARING_SPEC_FIELDS.iter().any(|field| !spec["properties"][field].is_null())
         || fields.any(|(name, schema)| name != "status" && field_declares_pods(name, schema))
 }
 
@@ -45,7 +46,7 @@ fn field_declares_pods(name: &str, schema: &Value) -> bool {
     let name = name.to_lowercase();
     let mut fields = schema["properties"].as_object().into_iter().flatten();
     let mut elements = ["items", "additionalProperties"].into_iter().filter_map(|key| schema.get(key));
-    POD_WORDS.iter().any(|word| name.contains(word))
+    POD_DECLARING_FIELD_SUBSTRINGS.iter().any(|word| name.contains(word))
         || fields.any(|(name, schema)| field_declares_pods(name, schema))
         || elements.any(|schema| field_declares_pods("", schema))
 }

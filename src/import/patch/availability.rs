@@ -8,27 +8,28 @@ use super::yaml::{CommentedEntry, Yaml};
 use crate::config::selector::{HOSTNAME_LABEL, ZONE_LABEL};
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::kinds::Kind;
-use crate::import::lints::POLICY_V1_MINOR;
+use crate::import::lints::POLICY_V1_SINCE_K8S_MINOR;
 use crate::import::objects::Object;
 use crate::import::selector::Selector;
 use crate::import::tree::YamlRef;
 
 /// The first minor version that enables `unhealthyPodEvictionPolicy` by default. Source: KEP-3017.
-const EVICTION_POLICY_MINOR: u16 = 27;
+const EVICTION_POLICY_SINCE_K8S_MINOR: u16 = 27;
 /// The first minor version that enables `topologySpreadConstraints` by default. Source: KEP-895.
-const SPREAD_MINOR: u16 = 18;
+const TOPOLOGY_SPREAD_SINCE_K8S_MINOR: u16 = 18;
 /// The first minor version that enables `nodeTaintsPolicy` by default. Source: kubernetes.io, Pod Topology Spread
 /// Constraints.
-const TAINTS_POLICY_MINOR: u16 = 26;
+const TAINTS_POLICY_SINCE_K8S_MINOR: u16 = 26;
 /// The first minor version that enables `matchLabelKeys` in topology spread constraints by default. Source:
 /// kubernetes.io, Pod Topology Spread Constraints.
-const SPREAD_LABEL_KEYS_MINOR: u16 = 27;
+const SPREAD_LABEL_KEYS_SINCE_K8S_MINOR: u16 = 27;
 /// The first minor version that enables `matchLabelKeys` in pod affinity terms by default. Source: KEP-3633.
-const AFFINITY_LABEL_KEYS_MINOR: u16 = 31;
+const AFFINITY_LABEL_KEYS_SINCE_K8S_MINOR: u16 = 31;
 
-const PDB_REASON: &str = "Limits how many pods a node drain may evict before their replacements are Ready.";
-const TAINTS_REASON: &str = "Does not count cordoned nodes, which would keep replacement pods Pending.";
-const REVISION_REASON: &str = "Counts only pods of the same revision, so that it also holds after a rolling update.";
+const PDB_PATCH_COMMENT: &str = "Limits how many pods a node drain may evict before their replacements are Ready.";
+const TAINTS_POLICY_PATCH_COMMENT: &str = "Does not count cordoned nodes, which would keep replacement pods Pending.";
+const MATCH_LABEL_KEYS_PATCH_COMMENT: &str =
+    "Counts only pods of the same revision, so that it also holds after a rolling update.";
 
 /// Returns the paths of an autoscaler's minimum and maximum replica fields.
 fn min_max_replicas_paths(autoscaler: &Object<'_>) -> [&'static str; 2] {
@@ -40,7 +41,7 @@ fn min_max_replicas_paths(autoscaler: &Object<'_>) -> [&'static str; 2] {
 
 /// The label with which a workload's controller marks the pods of one revision, if revisions run side by side.
 fn revision_hash_label_key(app: &App<'_>) -> Option<&'static str> {
-    match app.object.word {
+    match app.object.kind_name {
         "Deployment" => Some("pod-template-hash"),
         "Rollout" => Some("rollouts-pod-template-hash"),
         _ => None,
@@ -51,15 +52,15 @@ impl<'a> PatchPlanner<'_, 'a> {
     /// Finds the workload's autoscaler. KEDA generates an HPA from its ScaledObject, so a ScaledObject takes
     /// precedence.
     fn find_autoscaler(&self, app: &App<'a>) -> Option<Object<'a>> {
-        let mut all = [Kind::ScaledObject, Kind::Autoscaler]
+        let mut all = [Kind::ScaledObject, Kind::Hpa]
             .into_iter()
             .flat_map(|kind| self.objects_of_kind(kind, app.object.namespace));
-        all.find(|it| it.at.text_at("spec.scaleTargetRef.name") == Some(app.object.name)).copied()
+        all.find(|it| it.yaml.text_at("spec.scaleTargetRef.name") == Some(app.object.name)).copied()
     }
 
     /// Returns an edit that raises the replica count at `path` to `count`, if it is lower or unset.
     fn edit_raising_replica_count(&self, object: &Object<'a>, path: &str, count: u64, reason: &str) -> Option<Edit> {
-        (self.with_planned_edits(object).u64_at(path) < Some(count))
+        (self.object_with_planned_edits(object).u64_at(path) < Some(count))
             .then(|| Edit::set(FieldPath::new(path), count, reason))
     }
 
@@ -73,11 +74,11 @@ impl<'a> PatchPlanner<'_, 'a> {
         };
         let [min, max] = min_max_replicas_paths(&autoscaler);
         let max = autoscaler
-            .at
+            .yaml
             .get(max)
             .and_then(|_| self.edit_raising_replica_count(&autoscaler, max, count, "Must not be below the minimum."));
         let resets = !is_exported_from_cluster(&app.object)
-            && app.object.at.u64_at("spec.replicas").is_some_and(|it| it < count);
+            && app.object.yaml.u64_at("spec.replicas").is_some_and(|it| it < count);
         let note = "remove spec.replicas from the manifest. Each `kubectl apply` scales the workload down to it until \
                     the autoscaler reacts.";
         PlannedEdits::for_object(
@@ -107,19 +108,19 @@ impl<'a> PatchPlanner<'_, 'a> {
         app: &App<'a>,
         fields: &FieldValues,
     ) -> Result<PlannedEdits<'a>, ManualChangeReason> {
-        if let Some(own) = app.budget {
+        if let Some(own) = app.pdb {
             return self.plan_pdb_update(own, fields);
         }
-        let existing = self.objects_of_kind(Kind::Budget, app.object.namespace);
+        let existing = self.objects_of_kind(Kind::Pdb, app.object.namespace);
         let selects = |budget: &&Object<'_>| {
-            let selector = budget.at.get("spec.selector").map(Selector::from_label_selector);
+            let selector = budget.yaml.get("spec.selector").map(Selector::from_label_selector);
             selector.is_some_and(|it| it.fits(&app.labels) || app.pods.iter().any(|pod| it.fits(&pod.labels())))
         };
         // An object without a namespace may be deployed to any namespace.
-        let has_namespace = |object: &Object<'_>| object.at.get("metadata.namespace").is_some();
+        let has_namespace = |object: &Object<'_>| object.yaml.get("metadata.namespace").is_some();
         let may_meet =
             |it: &&Object<'_>| it.namespace == app.object.namespace || has_namespace(it) != has_namespace(&app.object);
-        if let Some(shared) = self.budgets.iter().filter(may_meet).find(selects) {
+        if let Some(shared) = self.pdbs.iter().filter(may_meet).find(selects) {
             return Err(format!(
                 "A pod must not have two, so change {} or exclude these pods from it.",
                 shared.display_name()
@@ -127,10 +128,10 @@ impl<'a> PatchPlanner<'_, 'a> {
         }
         check_template_patchable(app)?;
         self.check_cluster_supports_fields(fields)?;
-        if app.shape == WorkloadKind::DaemonSet {
+        if app.workload_kind == WorkloadKind::DaemonSet {
             return Err("A drain does not evict the pods of a DaemonSet.".to_owned());
         }
-        let added = self.new_budgets.iter().filter(|budget| budget.workload.namespace == app.object.namespace);
+        let added = self.new_pdbs.iter().filter(|budget| budget.workload.namespace == app.object.namespace);
         if added.clone().any(|budget| budget.workload.identity() == app.object.identity()) {
             return Err("Add the field to the PodDisruptionBudget in the patch.".to_owned());
         }
@@ -141,20 +142,18 @@ impl<'a> PatchPlanner<'_, 'a> {
         let name = names.find(is_free).unwrap_or_default();
         let mut spec: Vec<CommentedEntry> =
             fields.iter().map(|(field, value)| CommentedEntry::new(field, value.to_yaml())).collect();
-        spec.iter_mut().take(1).for_each(|first| first.comment = PDB_REASON.to_owned());
+        spec.iter_mut().take(1).for_each(|first| first.comment = PDB_PATCH_COMMENT.to_owned());
         spec.push(CommentedEntry::new("selector", self.selector_for_only_this_workload(app)?));
-        let api = if self.version.at_least(1, POLICY_V1_MINOR) { "policy/v1" } else { "policy/v1beta1" };
-        let namespace = app.object.at.text_at("metadata.namespace").map(|it| ("namespace", it.into()));
+        let api =
+            if self.oldest_version.at_least(1, POLICY_V1_SINCE_K8S_MINOR) { "policy/v1" } else { "policy/v1beta1" };
+        let namespace = app.object.yaml.text_at("metadata.namespace").map(|it| ("namespace", it.into()));
         let manifest = Yaml::map([
             ("apiVersion", api.into()),
             ("kind", "PodDisruptionBudget".into()),
             ("metadata", Yaml::map([("name", name.as_str().into())].into_iter().chain(namespace))),
             ("spec", Yaml::Map(spec)),
         ]);
-        Ok(PlannedEdits {
-            new_budget: Some(NewPdb { workload: app.object, name, manifest }),
-            ..PlannedEdits::default()
-        })
+        Ok(PlannedEdits { new_pdb: Some(NewPdb { workload: app.object, name, manifest }), ..PlannedEdits::default() })
     }
 
     pub(super) fn plan_pdb_update(
@@ -170,7 +169,7 @@ impl<'a> PatchPlanner<'_, 'a> {
                 "minAvailable" => Some("spec.maxUnavailable"),
                 _ => None,
             };
-            let reason = other.map_or("Pods that are not Ready must not block a node drain.", |_| PDB_REASON);
+            let reason = other.map_or("Pods that are not Ready must not block a node drain.", |_| PDB_PATCH_COMMENT);
             edits.push(Edit::set(FieldPath::new("spec").with_key_appended(field), value.to_yaml(), reason));
             edits.extend(
                 other.map(|it| Edit::remove(FieldPath::new(it), "A PodDisruptionBudget can have only one limit.")),
@@ -181,13 +180,20 @@ impl<'a> PatchPlanner<'_, 'a> {
 
     /// Fails if the cluster is too old for one of the fields.
     fn check_cluster_supports_fields(&self, fields: &FieldValues) -> Result<(), ManualChangeReason> {
-        let minors = [("unhealthyPodEvictionPolicy", EVICTION_POLICY_MINOR), ("nodeTaintsPolicy", TAINTS_POLICY_MINOR)];
+        let minors = [
+            ("unhealthyPodEvictionPolicy", EVICTION_POLICY_SINCE_K8S_MINOR),
+            ("nodeTaintsPolicy", TAINTS_POLICY_SINCE_K8S_MINOR),
+        ];
         let mut needed = minors.into_iter().filter(|(name, _)| fields.iter().any(|(field, _)| field == name));
         needed.try_for_each(|(_, minor)| self.require_minor_version(minor))
     }
 
     pub(super) fn require_minor_version(&self, minor: u16) -> Result<(), ManualChangeReason> {
-        if self.version.at_least(1, minor) { Ok(()) } else { Err(format!("That needs Kubernetes 1.{minor} or later.")) }
+        if self.oldest_version.at_least(1, minor) {
+            Ok(())
+        } else {
+            Err(format!("That needs Kubernetes 1.{minor} or later."))
+        }
     }
 
     /// Adds a hard topology spread constraint, or tightens the one that the workload has for this topology.
@@ -196,7 +202,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         app: &App<'a>,
         topology: SpreadTopology,
     ) -> Result<PlannedEdits<'a>, ManualChangeReason> {
-        self.require_minor_version(SPREAD_MINOR)?;
+        self.require_minor_version(TOPOLOGY_SPREAD_SINCE_K8S_MINOR)?;
         let (key, reason) = match topology {
             SpreadTopology::Hosts => {
                 (HOSTNAME_LABEL, "Spreads the replicas over nodes, so that one drain does not evict them all.")
@@ -210,16 +216,16 @@ impl<'a> PatchPlanner<'_, 'a> {
             CommentedEntry::new("topologyKey", key),
             CommentedEntry::new("whenUnsatisfiable", "DoNotSchedule"),
         ];
-        if self.version.at_least(1, TAINTS_POLICY_MINOR) {
+        if self.oldest_version.at_least(1, TAINTS_POLICY_SINCE_K8S_MINOR) {
             fields.push(CommentedEntry {
-                comment: TAINTS_REASON.to_owned(),
+                comment: TAINTS_POLICY_PATCH_COMMENT.to_owned(),
                 ..CommentedEntry::new("nodeTaintsPolicy", "Honor")
             });
         }
-        let revisions = self.match_label_keys_entry(app, SPREAD_LABEL_KEYS_MINOR);
+        let revisions = self.match_label_keys_entry(app, SPREAD_LABEL_KEYS_SINCE_K8S_MINOR);
         let path = FieldPath::in_pod_spec("topologySpreadConstraints");
         let same_key = app
-            .pod
+            .pod_spec
             .items_at("topologySpreadConstraints")
             .enumerate()
             .filter(|(_, it)| it.text_at("topologyKey") == Some(key));
@@ -249,13 +255,13 @@ impl<'a> PatchPlanner<'_, 'a> {
             None => {
                 fields.push(CommentedEntry::new("labelSelector", self.selector_for_only_this_workload(app)?));
                 fields.extend(revisions);
-                vec![Edit::append_to_list(self.with_planned_edits(&app.object), path, Yaml::Map(fields), reason)]
+                vec![Edit::append_to_list(self.object_with_planned_edits(&app.object), path, Yaml::Map(fields), reason)]
             }
         };
         let note = "before Kubernetes 1.26, a topology spread constraint counts cordoned and tainted nodes, which can \
                     keep pods Pending.";
         Ok(PlannedEdits::for_object(app.object, edits)
-            .with_note((!self.version.at_least(1, TAINTS_POLICY_MINOR)).then_some(note)))
+            .with_note((!self.oldest_version.at_least(1, TAINTS_POLICY_SINCE_K8S_MINOR)).then_some(note)))
     }
 
     /// Sets fields of all hard topology spread constraints.
@@ -267,7 +273,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         self.check_cluster_supports_fields(fields)?;
         let path = FieldPath::in_pod_spec("topologySpreadConstraints");
         let constraints = path
-            .find_value_in(self.with_planned_edits(&app.object))
+            .find_value_in(self.object_with_planned_edits(&app.object))
             .into_iter()
             .flat_map(YamlRef::list_items)
             .enumerate();
@@ -277,7 +283,7 @@ impl<'a> PatchPlanner<'_, 'a> {
                 let reason = if *field == "maxSkew" {
                     "Lets replacement pods be scheduled during a drain."
                 } else {
-                    TAINTS_REASON
+                    TAINTS_POLICY_PATCH_COMMENT
                 };
                 edits.push(Edit::set(
                     path.with_index_appended(index).with_key_appended(field),
@@ -297,7 +303,7 @@ impl<'a> PatchPlanner<'_, 'a> {
             CommentedEntry::new("topologyKey", HOSTNAME_LABEL),
             CommentedEntry::new("labelSelector", self.selector_for_only_this_workload(app)?),
         ];
-        let revisions = self.match_label_keys_entry(app, AFFINITY_LABEL_KEYS_MINOR);
+        let revisions = self.match_label_keys_entry(app, AFFINITY_LABEL_KEYS_SINCE_K8S_MINOR);
         let note = (revisions.is_none() && revision_hash_label_key(app).is_some())
             .then_some("with this podAntiAffinity, a rolling update needs a spare node or maxUnavailable above 0.");
         term.extend(
@@ -307,15 +313,15 @@ impl<'a> PatchPlanner<'_, 'a> {
         let reason = "Keeps the replicas on different nodes, so that a drain evicts only one.";
         Ok(PlannedEdits::for_object(
             app.object,
-            [Edit::append_to_list(self.with_planned_edits(&app.object), path, Yaml::Map(term), reason)],
+            [Edit::append_to_list(self.object_with_planned_edits(&app.object), path, Yaml::Map(term), reason)],
         )
         .with_note(note))
     }
 
     fn match_label_keys_entry(&self, app: &App<'a>, since_minor_version: u16) -> Option<CommentedEntry> {
-        let label = revision_hash_label_key(app).filter(|_| self.version.at_least(1, since_minor_version))?;
+        let label = revision_hash_label_key(app).filter(|_| self.oldest_version.at_least(1, since_minor_version))?;
         Some(CommentedEntry {
-            comment: REVISION_REASON.to_owned(),
+            comment: MATCH_LABEL_KEYS_PATCH_COMMENT.to_owned(),
             ..CommentedEntry::new("matchLabelKeys", Yaml::string_list([label]))
         })
     }

@@ -6,16 +6,18 @@ use super::change::BalancerChange;
 use super::edit::{Edit, FieldPath};
 use super::planner::{ManualChangeReason, PatchPlanner, PlannedEdits, WorkloadWithServices};
 use crate::import::apps::balancers::{
-    ALB_HEALTH_CHECKS, ALB_PREFIX, AWS_HEALTH_CHECKS, AWS_PREFIX, AZURE_PREFIX, GOOGLE_HEALTH_CHECKS,
-    READINESS_GATE_LABELS, find_gke_backend_config,
+    ALB_ANNOTATION_PREFIX, ALB_HEALTH_CHECK_ANNOTATIONS, AWS_HEALTH_CHECK_ANNOTATIONS, AWS_LB_ANNOTATION_PREFIX,
+    AZURE_LB_ANNOTATION_PREFIX, GKE_HEALTH_CHECK_FIELDS, READINESS_GATE_LABELS, find_gke_backend_config,
 };
 use crate::import::apps::routes::collect_backend_service_names;
 use crate::import::kinds::Kind;
 use crate::import::objects::Object;
 use crate::import::tables::Origin;
 
-const DRAINING_REASON: &str = "Lets requests in flight finish when the load balancer removes a target.";
-const HEALTH_CHECK_REASON: &str = "Changes how quickly the load balancer notices that a target has started or stopped.";
+const CONNECTION_DRAINING_PATCH_COMMENT: &str =
+    "Lets requests in flight finish when the load balancer removes a target.";
+const HEALTH_CHECK_PATCH_COMMENT: &str =
+    "Changes how quickly the load balancer notices that a target has started or stopped.";
 const NO_SUCH_FIELD_MESSAGE: &str = "The input has no field for that, so configure it at your cloud provider.";
 
 /// A Service behind a load balancer, and the Ingress that creates the load balancer, if any.
@@ -35,7 +37,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         subject: &WorkloadWithServices<'_, 'a>,
         change: &BalancerChange,
     ) -> Result<PlannedEdits<'a>, ManualChangeReason> {
-        let row = subject.app.table.rows.iter().find(|row| row.key == "load_balancer.preset");
+        let row = subject.app.table.lines.iter().find(|row| row.key == "load_balancer.preset");
         let preset = row.map_or("", |row| row.value.trim_matches('"'));
         match change {
             BalancerChange::TrafficPolicy(policy) => return plan_external_traffic_policy(subject, policy),
@@ -46,9 +48,9 @@ impl<'a> PatchPlanner<'_, 'a> {
                 return Err("That replaces the load balancer or its target groups, so plan it separately.".to_owned());
             }
             BalancerChange::ReadinessGate
-            | BalancerChange::Draining(_)
-            | BalancerChange::CutDeregistered(_)
-            | BalancerChange::KeepUnhealthy
+            | BalancerChange::DrainingTimeout(_)
+            | BalancerChange::CloseOnDeregistration(_)
+            | BalancerChange::KeepUnhealthyConnections
             | BalancerChange::HealthCheck { .. } => {}
         }
         let mut steps = PlannedEdits::default();
@@ -79,12 +81,12 @@ impl<'a> PatchPlanner<'_, 'a> {
             let exposed = services.filter(|service| service.service_type() == "LoadBalancer");
             return exposed.map(|service| BalancerBackend { service: service.object, ingress: None }).collect();
         }
-        let origin = subject.app.table.rows.iter().find(|row| row.key == "service").map(|row| &row.origin);
+        let origin = subject.app.table.lines.iter().find(|row| row.key == "service").map(|row| &row.origin);
         let mut backends = Vec::new();
         for ingress in self.objects_of_kind(Kind::Ingress, subject.app.object.namespace) {
             let mut names = BTreeSet::new();
             if let Some(spec) =
-                ingress.at.field("spec").filter(|_| origin == Some(&Origin::Taken(ingress.at.location())))
+                ingress.yaml.field("spec").filter(|_| origin == Some(&Origin::Taken(ingress.yaml.location())))
             {
                 collect_backend_service_names(spec, ingress.namespace, &mut names);
             }
@@ -100,43 +102,47 @@ impl<'a> PatchPlanner<'_, 'a> {
         BalancerBackend { service, ingress }: BalancerBackend<'a>,
         change: &BalancerChange,
     ) -> Option<Vec<Edit>> {
-        let (prefix, checks) =
-            if ingress.is_some() { (ALB_PREFIX, ALB_HEALTH_CHECKS) } else { (AWS_PREFIX, AWS_HEALTH_CHECKS) };
+        let (prefix, checks) = if ingress.is_some() {
+            (ALB_ANNOTATION_PREFIX, ALB_HEALTH_CHECK_ANNOTATIONS)
+        } else {
+            (AWS_LB_ANNOTATION_PREFIX, AWS_HEALTH_CHECK_ANNOTATIONS)
+        };
         let (name, value) = match change {
             BalancerChange::HealthCheck { index, value } => {
                 return Some(vec![Edit::set(
                     annotation_path(prefix, checks[*index]),
                     value.to_string(),
-                    HEALTH_CHECK_REASON,
+                    HEALTH_CHECK_PATCH_COMMENT,
                 )]);
             }
-            BalancerChange::Draining(seconds) => ("deregistration_delay.timeout_seconds", seconds.to_string()),
-            BalancerChange::CutDeregistered(cut) if ingress.is_none() => {
+            BalancerChange::DrainingTimeout(seconds) => ("deregistration_delay.timeout_seconds", seconds.to_string()),
+            BalancerChange::CloseOnDeregistration(cut) if ingress.is_none() => {
                 ("deregistration_delay.connection_termination.enabled", cut.to_string())
             }
-            BalancerChange::KeepUnhealthy if ingress.is_none() => {
+            BalancerChange::KeepUnhealthyConnections if ingress.is_none() => {
                 ("target_health_state.unhealthy.connection_termination.enabled", false.to_string())
             }
-            BalancerChange::CutDeregistered(_)
-            | BalancerChange::KeepUnhealthy
+            BalancerChange::CloseOnDeregistration(_)
+            | BalancerChange::KeepUnhealthyConnections
             | BalancerChange::TrafficPolicy(_)
             | BalancerChange::ReadinessGate
             | BalancerChange::PodTargets => return None,
         };
-        // Type `nlb` selects the cloud provider's own controller, which does not set these attributes.
-        let is_legacy = service.annotation(&format!("{AWS_PREFIX}type")) == Some("nlb");
-        if is_legacy && ingress.is_none() && service.at.get("spec.loadBalancerClass").is_none() {
+        // The load balancer type `nlb` selects the cloud provider's legacy controller, which does not set target group
+        // attributes.
+        let is_legacy = service.annotation(&format!("{AWS_LB_ANNOTATION_PREFIX}type")) == Some("nlb");
+        if is_legacy && ingress.is_none() && service.yaml.get("spec.loadBalancerClass").is_none() {
             return None;
         }
         let path = annotation_path(prefix, "target-group-attributes");
         let existing = path
-            .find_value_in(self.with_planned_edits(&service))
-            .or_else(|| path.find_value_in(ingress?.at))
+            .find_value_in(self.object_with_planned_edits(&service))
+            .or_else(|| path.find_value_in(ingress?.yaml))
             .and_then(|at| at.text());
         let others = existing.unwrap_or_default().split(',').map(str::trim);
         let others = others.filter(|it| it.split_once('=').is_some_and(|(key, _)| key.trim() != name));
         let attributes: Vec<String> = others.map(str::to_owned).chain([format!("{name}={value}")]).collect();
-        Some(vec![Edit::set(path, attributes.join(","), DRAINING_REASON)])
+        Some(vec![Edit::set(path, attributes.join(","), CONNECTION_DRAINING_PATCH_COMMENT)])
     }
 
     fn plan_gke_backend_config(
@@ -145,19 +151,19 @@ impl<'a> PatchPlanner<'_, 'a> {
         change: &BalancerChange,
     ) -> Result<PlannedEdits<'a>, ManualChangeReason> {
         let (field, value, reason) = match change {
-            BalancerChange::Draining(seconds) => {
-                ("connectionDraining.drainingTimeoutSec".to_owned(), *seconds, DRAINING_REASON)
+            BalancerChange::DrainingTimeout(seconds) => {
+                ("connectionDraining.drainingTimeoutSec".to_owned(), *seconds, CONNECTION_DRAINING_PATCH_COMMENT)
             }
             BalancerChange::HealthCheck { index, value } => {
-                (format!("healthCheck.{}", GOOGLE_HEALTH_CHECKS[*index]), *value, HEALTH_CHECK_REASON)
+                (format!("healthCheck.{}", GKE_HEALTH_CHECK_FIELDS[*index]), *value, HEALTH_CHECK_PATCH_COMMENT)
             }
-            BalancerChange::CutDeregistered(_)
-            | BalancerChange::KeepUnhealthy
+            BalancerChange::CloseOnDeregistration(_)
+            | BalancerChange::KeepUnhealthyConnections
             | BalancerChange::TrafficPolicy(_)
             | BalancerChange::ReadinessGate
             | BalancerChange::PodTargets => return Err(NO_SUCH_FIELD_MESSAGE.to_owned()),
         };
-        let config = find_gke_backend_config(&backend.service, self.input.lookup).ok_or_else(|| {
+        let config = find_gke_backend_config(&backend.service, self.input.object_index).ok_or_else(|| {
             let service = backend.service.display_name();
             format!("Set spec.{field} in a BackendConfig, and name it in the annotation cloud.google.com/backend-config of {service}.")
         })?;
@@ -172,17 +178,18 @@ impl<'a> PatchPlanner<'_, 'a> {
     ) -> Result<PlannedEdits<'a>, ManualChangeReason> {
         let (workload, [controller_label, auto_mode_label]) = (subject.app.object, READINESS_GATE_LABELS);
         let is_auto_mode = |object: &Object<'_>| {
-            let class = object.at.text_at("spec.loadBalancerClass").or(object.at.text_at("spec.controller"));
+            let class = object.yaml.text_at("spec.loadBalancerClass").or(object.yaml.text_at("spec.controller"));
             class.is_some_and(|class| class.starts_with("eks.amazonaws.com/"))
                 || object.labels().contains(&("eks.amazonaws.com/compute-type", "auto"))
         };
-        let cluster = [Kind::Node, Kind::Routing].into_iter().flat_map(|kind| self.objects_of_kind(kind, "default"));
+        let cluster =
+            [Kind::Node, Kind::RoutingConfig].into_iter().flat_map(|kind| self.objects_of_kind(kind, "default"));
         let mut evidence = subject.services.iter().map(|service| &service.object).chain(cluster);
         let label = if evidence.any(is_auto_mode) { auto_mode_label } else { controller_label };
         let namespace =
             self.objects_of_kind(Kind::Namespace, "default").iter().find(|it| it.name == workload.namespace);
         let namespace = namespace.ok_or_else(|| {
-            let name = workload.at.text_at("metadata.namespace").unwrap_or("NAMESPACE");
+            let name = workload.yaml.text_at("metadata.namespace").unwrap_or("NAMESPACE");
             format!("Run `kubectl label namespace {name} {label}=enabled`, and then restart the pods.")
         })?;
         let reason = "A new pod becomes Ready only once the load balancer sends requests to it.";
@@ -201,7 +208,7 @@ fn plan_external_traffic_policy<'a>(
     let is_cluster = policy == "Cluster";
     let mut steps = PlannedEdits::default();
     for service in subject.services.iter().filter(|service| service.service_type() != "ClusterIP") {
-        if service.object.at.text_at("spec.externalTrafficPolicy").unwrap_or("Cluster") == policy {
+        if service.object.yaml.text_at("spec.externalTrafficPolicy").unwrap_or("Cluster") == policy {
             continue;
         }
         let reason = match is_cluster {
@@ -220,19 +227,27 @@ fn plan_external_traffic_policy<'a>(
 }
 
 fn classic_elb_edits(change: &BalancerChange) -> Option<Vec<Edit>> {
-    let enable = Edit::set(annotation_path(AWS_PREFIX, "connection-draining-enabled"), "true", DRAINING_REASON);
+    let enable = Edit::set(
+        annotation_path(AWS_LB_ANNOTATION_PREFIX, "connection-draining-enabled"),
+        "true",
+        CONNECTION_DRAINING_PATCH_COMMENT,
+    );
     match change {
-        BalancerChange::Draining(seconds) => Some(vec![
+        BalancerChange::DrainingTimeout(seconds) => Some(vec![
             enable,
-            Edit::set(annotation_path(AWS_PREFIX, "connection-draining-timeout"), seconds.to_string(), "In seconds."),
+            Edit::set(
+                annotation_path(AWS_LB_ANNOTATION_PREFIX, "connection-draining-timeout"),
+                seconds.to_string(),
+                "In seconds.",
+            ),
         ]),
-        BalancerChange::KeepUnhealthy => Some(vec![enable]),
+        BalancerChange::KeepUnhealthyConnections => Some(vec![enable]),
         BalancerChange::HealthCheck { index, value } => Some(vec![Edit::set(
-            annotation_path(AWS_PREFIX, AWS_HEALTH_CHECKS[*index]),
+            annotation_path(AWS_LB_ANNOTATION_PREFIX, AWS_HEALTH_CHECK_ANNOTATIONS[*index]),
             value.to_string(),
-            HEALTH_CHECK_REASON,
+            HEALTH_CHECK_PATCH_COMMENT,
         )]),
-        BalancerChange::CutDeregistered(_)
+        BalancerChange::CloseOnDeregistration(_)
         | BalancerChange::TrafficPolicy(_)
         | BalancerChange::ReadinessGate
         | BalancerChange::PodTargets => None,
@@ -241,12 +256,12 @@ fn classic_elb_edits(change: &BalancerChange) -> Option<Vec<Edit>> {
 
 /// Edits the health probe annotations of an Azure load balancer, which has no timeout and only one threshold.
 fn azure_probe_edits(change: &BalancerChange) -> Option<Vec<Edit>> {
-    const PROBE_ANNOTATIONS: [Option<&str>; 4] =
+    const AZURE_HEALTH_PROBE_ANNOTATIONS: [Option<&str>; 4] =
         [Some("health-probe-interval"), None, Some("health-probe-num-of-probe"), Some("health-probe-num-of-probe")];
     let BalancerChange::HealthCheck { index, value } = change else { return None };
     Some(vec![Edit::set(
-        annotation_path(AZURE_PREFIX, PROBE_ANNOTATIONS[*index]?),
+        annotation_path(AZURE_LB_ANNOTATION_PREFIX, AZURE_HEALTH_PROBE_ANNOTATIONS[*index]?),
         value.to_string(),
-        HEALTH_CHECK_REASON,
+        HEALTH_CHECK_PATCH_COMMENT,
     )])
 }

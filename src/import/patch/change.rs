@@ -20,23 +20,23 @@ pub(crate) struct SettingChangeRequest {
 pub(super) enum WorkloadChange {
     Replicas(u64),
     MaxReplicas(u64),
-    Budget(FieldValues),
-    Grace(u64),
-    PreStop(u64),
-    Lameduck(u64),
-    /// Changes the preStop handler type, which is chosen by Kubernetes version.
-    PreStopKind,
+    Pdb(FieldValues),
+    GracePeriod(u64),
+    PreStopSleep(u64),
+    CoreDnsLameduck(u64),
+    /// Changes the preStop handler type (`sleep` or `exec`). The patch chooses the type by Kubernetes version.
+    PreStopHandlerType,
     /// Adds a readiness probe, or sets these timing fields on the existing one.
-    Readiness(FieldValues),
+    ReadinessProbe(FieldValues),
     /// Adds a startup probe, or sets these timing fields on the existing one.
-    Startup(FieldValues),
+    StartupProbe(FieldValues),
     Spread(SpreadTopology),
-    OnePerHost,
+    HostAntiAffinity,
     /// Sets fields of the workload's topology spread constraints.
     SpreadField(FieldValues),
     NativeSidecar,
     SidecarDrain(u64),
-    AllowDisruption,
+    RemoveDoNotDisrupt,
     Balancer(BalancerChange),
 }
 
@@ -52,7 +52,9 @@ pub(super) enum NumberOrText {
 
 impl NumberOrText {
     fn from_toml(value: &Value) -> Option<NumberOrText> {
-        as_u64(value).map(NumberOrText::Number).or_else(|| Some(NumberOrText::Text(value.as_str()?.to_owned())))
+        toml_value_as_u64(value)
+            .map(NumberOrText::Number)
+            .or_else(|| Some(NumberOrText::Text(value.as_str()?.to_owned())))
     }
 
     pub(super) fn to_yaml(&self) -> Yaml {
@@ -73,12 +75,12 @@ pub(super) enum SpreadTopology {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum BalancerChange {
     TrafficPolicy(String),
-    Draining(u64),
-    CutDeregistered(bool),
-    KeepUnhealthy,
+    DrainingTimeout(u64),
+    CloseOnDeregistration(bool),
+    KeepUnhealthyConnections,
     ReadinessGate,
     /// Changes a health check setting. `index` is its position in
-    /// [`CHECK_KEYS`](crate::import::apps::balancers::CHECK_KEYS).
+    /// [`HEALTH_CHECK_SETTING_KEYS`](crate::import::apps::balancers::CHECK_KEYS).
     HealthCheck {
         index: usize,
         value: u64,
@@ -86,7 +88,7 @@ pub(super) enum BalancerChange {
     PodTargets,
 }
 
-fn as_u64(value: &Value) -> Option<u64> {
+fn toml_value_as_u64(value: &Value) -> Option<u64> {
     u64::try_from(value.as_integer()?).ok()
 }
 
@@ -101,31 +103,31 @@ impl WorkloadChange {
         let value = format!("value = {value}").parse::<Table>().ok()?.remove("value")?;
         let only = |key: &str| Table::from_iter([(key.to_owned(), value.clone())]);
         Some(match key.split_once('.').unwrap_or((key, "")) {
-            ("replicas", "") | ("hpa", "min") => WorkloadChange::Replicas(as_u64(&value)?),
-            ("hpa", "max") => WorkloadChange::MaxReplicas(as_u64(&value)?),
-            ("pdb", "") => WorkloadChange::Budget(pdb_fields_from_toml(value.as_table()?)?),
-            ("pdb", key) => WorkloadChange::Budget(pdb_fields_from_toml(&only(key))?),
-            ("grace", "") => WorkloadChange::Grace(duration_to_ceil_seconds(&value)?),
+            ("replicas", "") | ("hpa", "min") => WorkloadChange::Replicas(toml_value_as_u64(&value)?),
+            ("hpa", "max") => WorkloadChange::MaxReplicas(toml_value_as_u64(&value)?),
+            ("pdb", "") => WorkloadChange::Pdb(pdb_fields_from_toml(value.as_table()?)?),
+            ("pdb", key) => WorkloadChange::Pdb(pdb_fields_from_toml(&only(key))?),
+            ("grace", "") => WorkloadChange::GracePeriod(duration_to_ceil_seconds(&value)?),
             ("pre_stop", "") => {
-                WorkloadChange::PreStop(duration_to_ceil_seconds(&value).filter(|seconds| *seconds > 0)?)
+                WorkloadChange::PreStopSleep(duration_to_ceil_seconds(&value).filter(|seconds| *seconds > 0)?)
             }
             ("lameduck", "") => {
-                WorkloadChange::Lameduck(duration_to_ceil_seconds(&value).filter(|seconds| *seconds > 0)?)
+                WorkloadChange::CoreDnsLameduck(duration_to_ceil_seconds(&value).filter(|seconds| *seconds > 0)?)
             }
-            ("pre_stop_kind", "") => WorkloadChange::PreStopKind,
-            ("readiness", "") => WorkloadChange::Readiness(probe_fields_from_toml(value.as_table()?)?),
-            ("readiness", key) => WorkloadChange::Readiness(probe_fields_from_toml(&only(key))?),
-            ("startup", "") => WorkloadChange::Startup(probe_fields_from_toml(value.as_table()?)?),
+            ("pre_stop_kind", "") => WorkloadChange::PreStopHandlerType,
+            ("readiness", "") => WorkloadChange::ReadinessProbe(probe_fields_from_toml(value.as_table()?)?),
+            ("readiness", key) => WorkloadChange::ReadinessProbe(probe_fields_from_toml(&only(key))?),
+            ("startup", "") => WorkloadChange::StartupProbe(probe_fields_from_toml(value.as_table()?)?),
             ("spread", "") if value.as_str()? == "hosts" => WorkloadChange::Spread(SpreadTopology::Hosts),
             ("spread", "") if value.as_str()? == "zones" => WorkloadChange::Spread(SpreadTopology::Zones),
-            ("spread", "") if value.as_str()? == "one-per-host" => WorkloadChange::OnePerHost,
+            ("spread", "") if value.as_str()? == "one-per-host" => WorkloadChange::HostAntiAffinity,
             ("max_skew", "") => WorkloadChange::SpreadField(vec![("maxSkew", NumberOrText::from_toml(&value)?)]),
             ("node_taints_policy", "") => {
                 WorkloadChange::SpreadField(vec![("nodeTaintsPolicy", NumberOrText::from_toml(&value)?)])
             }
             ("sidecar", "native") if value.as_bool()? => WorkloadChange::NativeSidecar,
             ("sidecar", "pre_stop") => WorkloadChange::SidecarDrain(duration_to_ceil_seconds(&value)?),
-            ("do_not_disrupt", "") if !value.as_bool()? => WorkloadChange::AllowDisruption,
+            ("do_not_disrupt", "") if !value.as_bool()? => WorkloadChange::RemoveDoNotDisrupt,
             ("load_balancer", key) => WorkloadChange::Balancer(BalancerChange::from_setting(key, &value)?),
             _ => return None,
         })
@@ -136,24 +138,26 @@ impl WorkloadChange {
         match self {
             WorkloadChange::Replicas(count) => format!("run at least {count} replicas"),
             WorkloadChange::MaxReplicas(count) => format!("let the autoscaler scale up to {count} replicas"),
-            WorkloadChange::Budget(fields) => {
+            WorkloadChange::Pdb(fields) => {
                 format!("give the pods a PodDisruptionBudget with {}", format_assignments(fields))
             }
-            WorkloadChange::Grace(seconds) => format!("set terminationGracePeriodSeconds: {seconds}"),
-            WorkloadChange::PreStop(seconds) => {
+            WorkloadChange::GracePeriod(seconds) => format!("set terminationGracePeriodSeconds: {seconds}"),
+            WorkloadChange::PreStopSleep(seconds) => {
                 format!("make the preStop hook sleep for {seconds} s before the server stops")
             }
-            WorkloadChange::Lameduck(seconds) => {
+            WorkloadChange::CoreDnsLameduck(seconds) => {
                 format!("set `lameduck {seconds}s` in the `health` block of the Corefile")
             }
-            WorkloadChange::PreStopKind => {
+            WorkloadChange::PreStopHandlerType => {
                 "use the `sleep` action in the preStop hook (Kubernetes 1.30 or later)".to_owned()
             }
-            WorkloadChange::Readiness(fields) if fields.is_empty() => "add a readinessProbe to the server".to_owned(),
-            WorkloadChange::Readiness(fields) => {
+            WorkloadChange::ReadinessProbe(fields) if fields.is_empty() => {
+                "add a readinessProbe to the server".to_owned()
+            }
+            WorkloadChange::ReadinessProbe(fields) => {
                 format!("give the server a readinessProbe with {}", format_assignments(fields))
             }
-            WorkloadChange::Startup(fields) => {
+            WorkloadChange::StartupProbe(fields) => {
                 format!("give the server a startupProbe with {}", format_assignments(fields))
             }
             WorkloadChange::Spread(SpreadTopology::Hosts) => {
@@ -162,7 +166,9 @@ impl WorkloadChange {
             WorkloadChange::Spread(SpreadTopology::Zones) => {
                 "spread the pods over zones with topologySpreadConstraints".to_owned()
             }
-            WorkloadChange::OnePerHost => "keep the pods on different nodes with a required podAntiAffinity".to_owned(),
+            WorkloadChange::HostAntiAffinity => {
+                "keep the pods on different nodes with a required podAntiAffinity".to_owned()
+            }
             WorkloadChange::SpreadField(fields) => {
                 format!("set {} in topologySpreadConstraints", format_assignments(fields))
             }
@@ -172,7 +178,7 @@ impl WorkloadChange {
             WorkloadChange::SidecarDrain(seconds) => {
                 format!("keep the proxy running for {seconds} s after the pod starts to terminate")
             }
-            WorkloadChange::AllowDisruption => "remove the pod annotation karpenter.sh/do-not-disrupt".to_owned(),
+            WorkloadChange::RemoveDoNotDisrupt => "remove the pod annotation karpenter.sh/do-not-disrupt".to_owned(),
             WorkloadChange::Balancer(change) => change.manual_instruction_text(),
         }
     }
@@ -182,15 +188,17 @@ impl BalancerChange {
     fn from_setting(key: &str, value: &Value) -> Option<BalancerChange> {
         Some(match key {
             "external_traffic_policy" => BalancerChange::TrafficPolicy(value.as_str()?.to_owned()),
-            "draining" => BalancerChange::Draining(duration_to_ceil_seconds(value)?),
-            "on_deregistered" => BalancerChange::CutDeregistered(value.as_str()? == "cut"),
-            "on_down" if value.as_str()? == "keep" => BalancerChange::KeepUnhealthy,
+            "draining" => BalancerChange::DrainingTimeout(duration_to_ceil_seconds(value)?),
+            "on_deregistered" => BalancerChange::CloseOnDeregistration(value.as_str()? == "cut"),
+            "on_down" if value.as_str()? == "keep" => BalancerChange::KeepUnhealthyConnections,
             "readiness_gate" if value.as_bool()? => BalancerChange::ReadinessGate,
             "to_pods" if value.as_bool()? => BalancerChange::PodTargets,
             "preset" if value.as_str()?.ends_with("-ip") => BalancerChange::PodTargets,
             _ => BalancerChange::HealthCheck {
-                index: crate::import::apps::balancers::CHECK_KEYS.iter().position(|known| *known == key)?,
-                value: as_u64(value).or_else(|| duration_to_ceil_seconds(value))?,
+                index: crate::import::apps::balancers::HEALTH_CHECK_SETTING_KEYS
+                    .iter()
+                    .position(|known| *known == key)?,
+                value: toml_value_as_u64(value).or_else(|| duration_to_ceil_seconds(value))?,
             },
         })
     }
@@ -200,16 +208,18 @@ impl BalancerChange {
             [("interval", " s"), ("timeout", " s"), ("unhealthy threshold", ""), ("healthy threshold", "")];
         match self {
             BalancerChange::TrafficPolicy(policy) => format!("set externalTrafficPolicy: {policy} on its Service"),
-            BalancerChange::Draining(seconds) => {
+            BalancerChange::DrainingTimeout(seconds) => {
                 format!(
                     "set the connection draining timeout (deregistration delay) of its load balancer to {seconds} s"
                 )
             }
-            BalancerChange::CutDeregistered(cut) => {
+            BalancerChange::CloseOnDeregistration(cut) => {
                 let verb = if *cut { "close" } else { "keep" };
                 format!("make its load balancer {verb} connections to deregistered targets")
             }
-            BalancerChange::KeepUnhealthy => "make its load balancer keep connections to unhealthy targets".to_owned(),
+            BalancerChange::KeepUnhealthyConnections => {
+                "make its load balancer keep connections to unhealthy targets".to_owned()
+            }
             BalancerChange::ReadinessGate => "enable the pod readiness gates of its load balancer".to_owned(),
             BalancerChange::HealthCheck { index, value } => {
                 let (name, unit) = HEALTH_CHECK_LABELS[*index];
@@ -243,7 +253,7 @@ fn probe_fields_from_toml(table: &Table) -> Option<FieldValues> {
             "failure_threshold" => "failureThreshold",
             _ => return None,
         };
-        Some((name, NumberOrText::Number(as_u64(value).or_else(|| duration_to_ceil_seconds(value))?)))
+        Some((name, NumberOrText::Number(toml_value_as_u64(value).or_else(|| duration_to_ceil_seconds(value))?)))
     };
     table.iter().map(field).collect()
 }

@@ -9,9 +9,9 @@ use crate::import::apps::shutdown::mounted_config_maps;
 impl<'a> PatchPlanner<'_, 'a> {
     /// Sets the `lameduck` period in the Corefile that the workload's pods mount.
     pub(super) fn plan_lameduck(&self, app: &App<'a>, seconds: u64) -> Result<PlannedEdits<'a>, ManualChangeReason> {
-        let mut configs = mounted_config_maps(app, self.input.lookup);
+        let mut configs = mounted_config_maps(app, self.input.object_index);
         let (config, corefile) = configs
-            .find_map(|config| Some((config, config.at.text_at("data.Corefile")?)))
+            .find_map(|config| Some((config, config.yaml.text_at("data.Corefile")?)))
             .ok_or("The ConfigMap with its Corefile is not in the input.")?;
         if may_hold_secret(corefile) {
             return Err("The Corefile may contain a credential, so it is not copied into a patch.".to_owned());

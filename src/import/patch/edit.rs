@@ -12,10 +12,11 @@ enum PathStep {
     Key(String),
     /// An element of `containers`, which a merge patch identifies by its name.
     Container(usize),
-    /// An element of another list. kustomize and kubectl merge such lists differently, so it needs a JSON patch.
+    /// An element of a list other than `containers`. kustomize and kubectl merge such lists differently, so editing it
+    /// needs a JSON patch.
     Index(usize),
     /// A new last element of a list.
-    End,
+    Append,
 }
 
 /// The location of a field in an object.
@@ -69,11 +70,11 @@ fn yaml_child_at_step<'n>(parent: YamlRef<'n>, step: &PathStep) -> Option<YamlRe
     match step {
         PathStep::Key(key) => parent.field(key),
         PathStep::Container(index) | PathStep::Index(index) => parent.list_items().nth(*index),
-        PathStep::End => None,
+        PathStep::Append => None,
     }
 }
 
-/// One changed field.
+/// A change to one field of a Kubernetes object, with the reason for the change.
 #[derive(Clone, Debug)]
 pub(super) struct Edit {
     pub(super) path: FieldPath,
@@ -96,7 +97,7 @@ impl Edit {
     /// Adds an element to the list at `path` in `object`, which may not have that list yet.
     pub(super) fn append_to_list(object: YamlRef<'_>, path: FieldPath, item: Yaml, reason: &str) -> Edit {
         match path.find_value_in(object).and_then(|list| list.list_items().next()) {
-            Some(_) => Edit::set(path.with_step(PathStep::End), item, reason),
+            Some(_) => Edit::set(path.with_step(PathStep::Append), item, reason),
             None => Edit::set(path, Yaml::List(vec![item]), reason),
         }
     }
@@ -113,7 +114,7 @@ impl Edit {
         let (path, missing) = self.path.0.split_at((existing + 1).min(self.path.0.len()));
         let wrap = |value, step: &PathStep| match step {
             PathStep::Key(key) => Yaml::map([(key.as_str(), value)]),
-            PathStep::Container(_) | PathStep::Index(_) | PathStep::End => Yaml::List(vec![value]),
+            PathStep::Container(_) | PathStep::Index(_) | PathStep::Append => Yaml::List(vec![value]),
         };
         let value = missing.iter().rev().fold(self.value.clone(), wrap);
         Edit { path: FieldPath(path.to_vec()), value, reason: self.reason.clone() }
@@ -126,7 +127,7 @@ impl Edit {
 }
 
 fn root_yaml_ref(node: &YamlNode) -> YamlRef<'_> {
-    YamlRef { file: 0, node }
+    YamlRef { file_index: 0, node }
 }
 
 /// Sets the field at `steps` to `value`. All steps but the last must exist in `node`.
@@ -142,7 +143,7 @@ fn set_at_path(node: &mut YamlNode, steps: &[PathStep], value: &Yaml) {
         (YamlValue::List(items), PathStep::Container(index) | PathStep::Index(index)) if *index < items.len() => {
             set_at_path(&mut items[*index], rest, value);
         }
-        (YamlValue::List(items), PathStep::End) => items.push(value.to_node(node.line)),
+        (YamlValue::List(items), PathStep::Append) => items.push(value.to_node(node.line)),
         // The manifest has a value of the wrong type here, which the API server rejects.
         (YamlValue::Scalar { .. } | YamlValue::List(_) | YamlValue::Map(_), _) => {}
     }
@@ -159,7 +160,7 @@ pub(super) struct EditedObject<'a> {
 
 impl<'a> EditedObject<'a> {
     pub(super) fn new(object: Object<'a>) -> EditedObject<'a> {
-        EditedObject { object, node: object.at.node.clone(), edits: Vec::new() }
+        EditedObject { object, node: object.yaml.node.clone(), edits: Vec::new() }
     }
 
     /// Whether the edit would change `object`.
@@ -170,7 +171,7 @@ impl<'a> EditedObject<'a> {
     /// Applies an edit. The edit replaces an earlier edit of the same field.
     pub(super) fn apply_and_record(&mut self, edit: Edit) {
         edit.apply(&mut self.node);
-        match self.edits.iter_mut().find(|known| known.path == edit.path && !edit.path.0.contains(&PathStep::End)) {
+        match self.edits.iter_mut().find(|known| known.path == edit.path && !edit.path.0.contains(&PathStep::Append)) {
             Some(known) => known.value = edit.value,
             None => self.edits.push(edit),
         }
@@ -181,14 +182,14 @@ impl<'a> EditedObject<'a> {
     }
 
     pub(super) fn is_built_in_kind(&self) -> bool {
-        BUILT_IN_GROUPS.contains(&self.object.api_group()) && self.object.word != "DeploymentConfig"
+        BUILT_IN_GROUPS.contains(&self.object.api_group()) && self.object.kind_name != "DeploymentConfig"
     }
 
     /// The edits as a strategic merge patch without the object's header, unless they need a JSON patch.
     pub(super) fn to_strategic_merge_patch(&self) -> Option<Vec<CommentedEntry>> {
         let mut patch = Yaml::Map(Vec::new());
         for edit in &self.edits {
-            add_to_merge_patch(&mut patch, Some(self.object.at), &edit.path.0, edit)?;
+            add_to_merge_patch(&mut patch, Some(self.object.yaml), &edit.path.0, edit)?;
         }
         if let (true, Yaml::Map(entries)) = (self.is_built_in_kind(), patch) { Some(entries) } else { None }
     }
@@ -196,7 +197,7 @@ impl<'a> EditedObject<'a> {
     /// The edits as a JSON patch. The patch fails instead of changing another container if the containers are
     /// reordered.
     pub(super) fn to_json_patch(&self) -> Yaml {
-        let (mut node, mut operations, mut tested) = (self.object.at.node.clone(), Vec::new(), Vec::new());
+        let (mut node, mut operations, mut tested) = (self.object.yaml.node.clone(), Vec::new(), Vec::new());
         for edit in &self.edits {
             let Edit { path, value, reason } = edit.rebase_to_first_missing_field(root_yaml_ref(&node));
             if let Some(end) = path.0.iter().position(|step| matches!(step, PathStep::Container(_))) {
@@ -259,7 +260,7 @@ fn json_patch_operation(verb: &str, path: &FieldPath, value: Yaml, reason: &str)
     let token = |step: &PathStep| match step {
         PathStep::Key(key) => format!("/{}", key.replace('~', "~0").replace('/', "~1")),
         PathStep::Container(index) | PathStep::Index(index) => format!("/{index}"),
-        PathStep::End => "/-".to_owned(),
+        PathStep::Append => "/-".to_owned(),
     };
     let mut entries = vec![
         CommentedEntry { comment: reason.to_owned(), ..CommentedEntry::new("op", verb) },

@@ -6,15 +6,15 @@ use super::edit::EditedObject;
 use super::is_exported_from_cluster;
 use super::planner::{NewPdb, PatchPlanner};
 use super::yaml::{CommentedEntry, Yaml, format_comment};
-use crate::base::ColdSort;
+use crate::base::DynSort;
 use crate::config::escape::shell_quote;
 use crate::import::kinds::Kind;
-use crate::import::kustomize::PATCH_HEADER;
+use crate::import::kustomize::PATCH_KUSTOMIZATION_HEADER;
 use crate::import::naming::UniqueNameAllocator;
 use crate::import::objects::{Object, is_workload_kind};
 
 /// The name of the script that applies the patch to a cluster.
-pub(crate) const SCRIPT: &str = "apply.sh";
+pub(crate) const APPLY_SCRIPT_FILE_NAME: &str = "apply.sh";
 
 /// A new object, or the patch of an existing one.
 #[derive(Clone, Debug)]
@@ -24,26 +24,26 @@ pub(crate) struct PatchFile {
     /// The kind and name of the object.
     pub(crate) title: String,
     /// The arguments with which kubectl applies the file. The file's path comes after these arguments.
-    pub(crate) kubectl: Vec<String>,
+    pub(crate) kubectl_args: Vec<String>,
     /// Whether applying the file replaces running pods.
     pub(crate) restarts_pods: bool,
     /// The file's entry in the kustomize component's `patches`. `None` for a new object.
-    entry: Option<Yaml>,
+    kustomize_entry: Option<Yaml>,
 }
 
 /// Returns the patch files in the order of application. Workloads come last, so that their new pods see the other
 /// changes.
 pub(super) fn patch_files_in_apply_order(planner: &PatchPlanner<'_, '_>) -> Vec<PatchFile> {
     let mut namesakes: BTreeMap<(&str, &str), usize> = BTreeMap::new();
-    planner.input.objects.iter().for_each(|object| *namesakes.entry((object.word, object.name)).or_default() += 1);
-    let mut edited: Vec<&EditedObject<'_>> = planner.edited.values().collect();
-    edited.cold_sort_by_key(|edited| is_workload_kind(edited.object.kind));
+    planner.input.objects.iter().for_each(|object| *namesakes.entry((object.kind_name, object.name)).or_default() += 1);
+    let mut edited: Vec<&EditedObject<'_>> = planner.edited_objects.values().collect();
+    edited.dyn_sort_by_key(|edited| is_workload_kind(edited.object.kind));
     let mut names = UniqueNameAllocator::with_reserved(&["kustomization"]);
-    let mut files: Vec<PatchFile> = planner.new_budgets.iter().map(|it| new_pdb_file(it, &mut names)).collect();
+    let mut files: Vec<PatchFile> = planner.new_pdbs.iter().map(|it| new_pdb_file(it, &mut names)).collect();
     files.extend(
         edited
             .into_iter()
-            .map(|it| build_patch_file(it, namesakes[&(it.object.word, it.object.name)] == 1, &mut names)),
+            .map(|it| build_patch_file(it, namesakes[&(it.object.kind_name, it.object.name)] == 1, &mut names)),
     );
     files
 }
@@ -55,14 +55,14 @@ fn allocate_patch_file_name(names: &mut UniqueNameAllocator, object: &Object<'_>
 }
 
 fn new_pdb_file(pdb: &NewPdb<'_>, names: &mut UniqueNameAllocator) -> PatchFile {
-    let workload = Object { word: "PodDisruptionBudget", name: &pdb.name, ..pdb.workload };
+    let workload = Object { kind_name: "PodDisruptionBudget", name: &pdb.name, ..pdb.workload };
     PatchFile {
         name: allocate_patch_file_name(names, &workload, "pdb"),
         text: pdb.manifest.render(),
         title: workload.display_name(),
-        kubectl: vec!["apply".to_owned(), "-f".to_owned()],
+        kubectl_args: vec!["apply".to_owned(), "-f".to_owned()],
         restarts_pods: false,
-        entry: None,
+        kustomize_entry: None,
     }
 }
 
@@ -70,12 +70,12 @@ fn new_pdb_file(pdb: &NewPdb<'_>, names: &mut UniqueNameAllocator) -> PatchFile 
 fn build_patch_file(edited: &EditedObject<'_>, name_is_unique: bool, names: &mut UniqueNameAllocator) -> PatchFile {
     let object = &edited.object;
     let kind = match object.kind {
-        Kind::Budget => "pdb".to_owned(),
-        Kind::Autoscaler => "hpa".to_owned(),
-        _ => object.word.to_lowercase(),
+        Kind::Pdb => "pdb".to_owned(),
+        Kind::Hpa => "hpa".to_owned(),
+        _ => object.kind_name.to_lowercase(),
     };
     let name = allocate_patch_file_name(names, object, &kind);
-    let namespace = object.at.text_at("metadata.namespace");
+    let namespace = object.yaml.text_at("metadata.namespace");
     let merge_patch = edited.to_strategic_merge_patch();
     let mut entry = vec![CommentedEntry::new("path", name.as_str())];
     // A kustomization sets its `namespace` after it applies components, so the object may not have that namespace yet.
@@ -95,13 +95,13 @@ fn build_patch_file(edited: &EditedObject<'_>, name_is_unique: bool, names: &mut
         }
     };
     let (title, restarts_pods) = (object.display_name(), edited.restarts_pods());
-    PatchFile { name, text, title, kubectl, restarts_pods, entry: Some(Yaml::Map(entry)) }
+    PatchFile { name, text, title, kubectl_args: kubectl, restarts_pods, kustomize_entry: Some(Yaml::Map(entry)) }
 }
 
 /// The object's type as kubectl names it. A merge patch is valid only for the API version that it names.
 fn kubectl_resource_type(edited: &EditedObject<'_>) -> String {
-    let (object, kind) = (&edited.object, edited.object.word.to_lowercase());
-    match object.api.split_once('/') {
+    let (object, kind) = (&edited.object, edited.object.kind_name.to_lowercase());
+    match object.api_version.split_once('/') {
         Some(("apps" | "policy", "v1")) | None => kind,
         Some((group, version)) if edited.is_built_in_kind() => format!("{kind}.{version}.{group}"),
         Some((group, _)) => format!("{kind}.{group}"),
@@ -113,7 +113,7 @@ fn kustomize_patch_target(object: &Object<'_>, name_is_unique: bool) -> Yaml {
     let escape = |c: char| if c.is_alphanumeric() || c == '-' { c.to_string() } else { format!("\\{c}") };
     let mut fields = Vec::new();
     fields.extend((!object.api_group().is_empty()).then(|| CommentedEntry::new("group", object.api_group())));
-    fields.push(CommentedEntry::new("kind", object.word));
+    fields.push(CommentedEntry::new("kind", object.kind_name));
     fields.push(CommentedEntry::new("name", object.name.chars().map(escape).collect::<String>()));
     fields.extend((!name_is_unique).then(|| CommentedEntry::new("namespace", object.namespace)));
     Yaml::Map(fields)
@@ -122,7 +122,7 @@ fn kustomize_patch_target(object: &Object<'_>, name_is_unique: bool) -> Yaml {
 /// Adds the fields that identify the object to a merge patch.
 fn with_object_header(object: &Object<'_>, fields: Vec<CommentedEntry>) -> Yaml {
     let mut metadata = vec![CommentedEntry::new("name", object.name)];
-    metadata.extend(object.at.text_at("metadata.namespace").map(|name| CommentedEntry::new("namespace", name)));
+    metadata.extend(object.yaml.text_at("metadata.namespace").map(|name| CommentedEntry::new("namespace", name)));
     let mut rest = Vec::new();
     for field in fields {
         match field.value {
@@ -131,8 +131,8 @@ fn with_object_header(object: &Object<'_>, fields: Vec<CommentedEntry>) -> Yaml 
         }
     }
     let header = [
-        CommentedEntry::new("apiVersion", object.api),
-        CommentedEntry::new("kind", object.word),
+        CommentedEntry::new("apiVersion", object.api_version),
+        CommentedEntry::new("kind", object.kind_name),
         CommentedEntry::new("metadata", Yaml::Map(metadata)),
     ];
     Yaml::Map(header.into_iter().chain(rest).collect())
@@ -143,13 +143,13 @@ fn with_object_header(object: &Object<'_>, fields: Vec<CommentedEntry>) -> Yaml 
 pub(crate) fn patch_folder_files(objects: &[PatchFile], manual_instructions: &[&str]) -> Vec<(String, String)> {
     let mut files = vec![("kustomization.yaml".to_owned(), render_kustomize_component(objects, manual_instructions))];
     files.extend(objects.iter().map(|file| (file.name.clone(), file.text.clone())));
-    files.extend((!objects.is_empty()).then(|| (SCRIPT.to_owned(), render_apply_script(objects))));
+    files.extend((!objects.is_empty()).then(|| (APPLY_SCRIPT_FILE_NAME.to_owned(), render_apply_script(objects))));
     files
 }
 
 fn render_kustomize_component(objects: &[PatchFile], manual_instructions: &[&str]) -> String {
-    let resources = objects.iter().filter(|file| file.entry.is_none()).map(|file| file.name.as_str());
-    let patches: Vec<Yaml> = objects.iter().filter_map(|file| file.entry.clone()).collect();
+    let resources = objects.iter().filter(|file| file.kustomize_entry.is_none()).map(|file| file.name.as_str());
+    let patches: Vec<Yaml> = objects.iter().filter_map(|file| file.kustomize_entry.clone()).collect();
     let mut fields = vec![
         CommentedEntry::new("apiVersion", "kustomize.config.k8s.io/v1alpha1"),
         CommentedEntry::new("kind", "Component"),
@@ -161,7 +161,7 @@ fn render_kustomize_component(objects: &[PatchFile], manual_instructions: &[&str
     fields.extend((!patches.is_empty()).then(|| CommentedEntry::new("patches", Yaml::List(patches))));
     let manual_instructions: String =
         manual_instructions.iter().map(|it| format!("#\n{}", format_comment(&format!("By hand: {it}"), 0))).collect();
-    format!("{PATCH_HEADER}\n{manual_instructions}{}", Yaml::Map(fields).render())
+    format!("{PATCH_KUSTOMIZATION_HEADER}\n{manual_instructions}{}", Yaml::Map(fields).render())
 }
 
 fn render_apply_script(objects: &[PatchFile]) -> String {
@@ -169,7 +169,7 @@ fn render_apply_script(objects: &[PatchFile]) -> String {
                  --dry-run=server, are passed to kubectl.";
     let mut text = format!("#!/bin/sh\n{}set -eu\nfolder=$(dirname -- \"$0\")\n\n", format_comment(about, 0));
     for file in objects {
-        let words: Vec<String> = file.kubectl.iter().map(|word| shell_quote(word)).collect();
+        let words: Vec<String> = file.kubectl_args.iter().map(|word| shell_quote(word)).collect();
         // kubectl splits the value of -f at commas, which the folder's path may contain.
         let redirect = if words.last().is_some_and(|flag| flag == "-f") { "- <" } else { "" };
         text += &format!("kubectl {} {redirect}\"$folder/{}\" \"$@\"\n", words.join(" "), file.name);

@@ -24,10 +24,10 @@ use super::read::{Document, Files};
 use super::tables::ScenarioTable;
 use super::tree::{YamlNode, YamlRef, YamlValue};
 use super::{Options, import_with_inspector};
-use crate::base::{CollectMap, Version};
+use crate::base::{CollectBTreeMap, Version};
 pub(crate) use change::SettingChangeRequest;
 use edit::{Edit, EditedObject, FieldPath};
-pub(crate) use folder::{PatchFile, SCRIPT, patch_folder_files};
+pub(crate) use folder::{APPLY_SCRIPT_FILE_NAME, PatchFile, patch_folder_files};
 use planner::PatchPlanner;
 #[cfg(feature = "cli")]
 pub(crate) use selectors::is_label_stable_across_releases;
@@ -35,14 +35,14 @@ pub(crate) use selectors::is_label_stable_across_releases;
 /// The objects of an import and the relations between them.
 pub(super) struct ResolvedInput<'r, 'a> {
     pub(super) objects: &'r [Object<'a>],
-    pub(super) lookup: &'r ObjectIndex<'a>,
+    pub(super) object_index: &'r ObjectIndex<'a>,
     pub(super) apps: &'r [App<'a>],
     pub(super) services: &'r [Service<'a>],
     /// The scenario's `[[budget]]` tables, for PodDisruptionBudgets that cover several workloads, or a workload that
     /// already has one.
-    pub(super) budgets: &'r [ScenarioTable],
+    pub(super) shared_pdb_tables: &'r [ScenarioTable],
     /// The Kubernetes version before the upgrade.
-    pub(super) version: Version,
+    pub(super) current_version: Version,
 }
 
 /// A callback that receives the resolved objects once during an import.
@@ -55,7 +55,7 @@ pub(crate) enum PatchOutcome {
     /// A patch cannot make the change safely. The text says what to do, and why.
     Manual(String),
     /// The key corresponds to no field of a workload, Service, autoscaler or PodDisruptionBudget.
-    Unknown,
+    NoMatchingField,
 }
 
 /// The patches for a list of requests.
@@ -64,13 +64,13 @@ pub(crate) struct PatchDraft {
     /// The outcome of each request, in the order of the requests.
     pub(crate) outcomes: Vec<PatchOutcome>,
     /// The patch files, in the order in which they are applied.
-    pub(crate) objects: Vec<PatchFile>,
-    /// What a reviewer has to check, each with the objects that it applies to.
-    pub(crate) notes: BTreeMap<String, Vec<String>>,
+    pub(crate) files: Vec<PatchFile>,
+    /// Notes on what the user should check before applying the patches, each with the objects that it concerns.
+    pub(crate) objects_by_review_note: BTreeMap<String, Vec<String>>,
     /// The input with the patches applied.
-    pub(crate) patched: Files,
+    pub(crate) patched_input: Files,
     /// The files that contain objects. Empty if an object was exported from a cluster, which is not how it is deployed.
-    pub(crate) sources: Vec<String>,
+    pub(crate) source_files: Vec<String>,
 }
 
 /// Plans the patches for `requests`. The patches use no field that is newer than Kubernetes `version`.
@@ -89,7 +89,13 @@ pub(crate) fn plan_patches(
         let outcomes = planner.plan_all_requests(requests);
         let objects = folder::patch_files_in_apply_order(&planner);
         let (patched, sources) = (apply_patches(files, &planner), source_file_names(files, input.objects));
-        draft = PatchDraft { outcomes, objects, notes: planner.notes, patched, sources };
+        draft = PatchDraft {
+            outcomes,
+            files: objects,
+            objects_by_review_note: planner.objects_by_review_note,
+            patched_input: patched,
+            source_files: sources,
+        };
     })?;
     Ok(draft)
 }
@@ -99,16 +105,18 @@ fn apply_patches(files: &Files, planner: &PatchPlanner<'_, '_>) -> Files {
     // The input may define an object several times, and the copies must stay identical.
     let copies = FlattenedObjects::from_documents(&files.documents).objects.into_iter();
     let nodes: BTreeMap<_, YamlNode> =
-        planner.edited.iter().map(|(identity, it)| (*identity, object_after_rollout(it))).collect_map();
+        planner.edited_objects.iter().map(|(identity, it)| (*identity, object_after_rollout(it))).collect_map();
     let replacements =
-        copies.filter_map(|copy| Some((std::ptr::from_ref(copy.at.node), nodes.get(&copy.identity())?))).collect();
+        copies.filter_map(|copy| Some((std::ptr::from_ref(copy.yaml.node), nodes.get(&copy.identity())?))).collect();
     let mut patched = files.clone();
     for (original, copy) in files.documents.iter().zip(&mut patched.documents) {
         replace_objects(&original.node, &mut copy.node, &replacements);
     }
-    for budget in &planner.new_budgets {
-        patched.documents.push(Document { file: patched.names.len() as u32, node: budget.manifest.to_node(1) });
-        patched.names.push(format!("<patch>/PodDisruptionBudget/{}", budget.name));
+    for budget in &planner.new_pdbs {
+        patched
+            .documents
+            .push(Document { file_index: patched.file_names.len() as u32, node: budget.manifest.to_node(1) });
+        patched.file_names.push(format!("<patch>/PodDisruptionBudget/{}", budget.name));
     }
     patched
 }
@@ -117,7 +125,7 @@ fn apply_patches(files: &Files, planner: &PatchPlanner<'_, '_>) -> Files {
 /// because the import would treat the missing pods as pods that cannot be created.
 fn object_after_rollout(edited: &EditedObject<'_>) -> YamlNode {
     let mut node = edited.node.clone();
-    let (before, after) = (edited.object.at, YamlRef { file: 0, node: &edited.node });
+    let (before, after) = (edited.object.yaml, YamlRef { file_index: 0, node: &edited.node });
     let replicas = before.u64_at("spec.replicas");
     if after.u64_at("spec.replicas") > replicas && before.u64_at("status.readyReplicas") >= replicas {
         Edit::remove(FieldPath::new("status"), "").apply(&mut node);
@@ -130,7 +138,7 @@ fn replace_objects(original: &YamlNode, copy: &mut YamlNode, replacements: &BTre
     if let Some(replacement) = replacements.get(&std::ptr::from_ref(original)) {
         return copy.clone_from(replacement);
     }
-    let original = YamlRef { file: 0, node: original };
+    let original = YamlRef { file_index: 0, node: original };
     match &mut copy.value {
         YamlValue::List(items) => {
             original.list_items().zip(items).for_each(|(at, item)| replace_objects(at.node, item, replacements))
@@ -144,16 +152,16 @@ fn replace_objects(original: &YamlNode, copy: &mut YamlNode, replacements: &BTre
 }
 
 fn source_file_names(files: &Files, objects: &[Object<'_>]) -> Vec<String> {
-    if files.live.is_some() || objects.iter().any(is_exported_from_cluster) {
+    if files.live_cluster.is_some() || objects.iter().any(is_exported_from_cluster) {
         return Vec::new();
     }
-    let mut indexes: Vec<u32> = objects.iter().map(|object| object.at.file).collect();
+    let mut indexes: Vec<u32> = objects.iter().map(|object| object.yaml.file_index).collect();
     indexes.sort_unstable();
     indexes.dedup();
-    indexes.into_iter().map(|index| files.names[index as usize].clone()).collect()
+    indexes.into_iter().map(|index| files.file_names[index as usize].clone()).collect()
 }
 
 /// Whether the object was exported from a cluster.
 fn is_exported_from_cluster(object: &Object<'_>) -> bool {
-    object.at.get("metadata.uid").is_some()
+    object.yaml.get("metadata.uid").is_some()
 }

@@ -6,7 +6,7 @@ use super::change::{SettingChangeRequest, WorkloadChange};
 use super::edit::{Edit, EditedObject};
 use super::yaml::Yaml;
 use super::{PatchOutcome, ResolvedInput};
-use crate::base::{CollectMap, Version};
+use crate::base::{CollectBTreeMap, Version};
 use crate::import::apps::services::Service;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::kinds::Kind;
@@ -34,9 +34,9 @@ pub(super) type ManualChangeReason = String;
 #[derive(Debug, Default)]
 pub(super) struct PlannedEdits<'a> {
     pub(super) edits: Vec<(Object<'a>, Edit)>,
-    pub(super) new_budget: Option<NewPdb<'a>>,
-    /// What a reviewer has to check about the workload.
-    pub(super) notes: Vec<&'static str>,
+    pub(super) new_pdb: Option<NewPdb<'a>>,
+    /// Notes on what the user should check about the workload before applying the patch.
+    pub(super) review_notes: Vec<&'static str>,
 }
 
 impl<'a> PlannedEdits<'a> {
@@ -45,7 +45,7 @@ impl<'a> PlannedEdits<'a> {
     }
 
     pub(super) fn with_note(mut self, note: Option<&'static str>) -> PlannedEdits<'a> {
-        self.notes.extend(note);
+        self.review_notes.extend(note);
         self
     }
 }
@@ -68,32 +68,32 @@ pub(super) struct WorkloadWithServices<'r, 'a> {
 pub(super) struct PatchPlanner<'r, 'a> {
     pub(super) input: &'r ResolvedInput<'r, 'a>,
     /// The oldest version among the API server and the kubelets.
-    pub(super) version: Version,
-    by_kind: BTreeMap<(Kind, &'a str), Vec<Object<'a>>>,
+    pub(super) oldest_version: Version,
+    objects_by_kind: BTreeMap<(Kind, &'a str), Vec<Object<'a>>>,
     /// The PodDisruptionBudgets of all namespaces.
-    pub(super) budgets: Vec<Object<'a>>,
+    pub(super) pdbs: Vec<Object<'a>>,
     pub(super) apps_by_namespace: BTreeMap<&'a str, Vec<&'r App<'a>>>,
-    pub(super) edited: BTreeMap<ObjectId<'a>, EditedObject<'a>>,
-    pub(super) new_budgets: Vec<NewPdb<'a>>,
-    pub(super) notes: BTreeMap<String, Vec<String>>,
+    pub(super) edited_objects: BTreeMap<ObjectId<'a>, EditedObject<'a>>,
+    pub(super) new_pdbs: Vec<NewPdb<'a>>,
+    pub(super) objects_by_review_note: BTreeMap<String, Vec<String>>,
 }
 
 impl<'r, 'a> PatchPlanner<'r, 'a> {
     pub(super) fn new(input: &'r ResolvedInput<'r, 'a>, version: Version) -> PatchPlanner<'r, 'a> {
-        let kubelet = |node: &Object<'_>| crate::import::version(node.at.text_at("status.nodeInfo.kubeletVersion")?);
+        let kubelet = |node: &Object<'_>| crate::import::version(node.yaml.text_at("status.nodeInfo.kubeletVersion")?);
         let kubelets = input.objects.iter().filter(|object| object.kind == Kind::Node).filter_map(kubelet);
         let mut planner = PatchPlanner {
             input,
-            version: kubelets.fold(version.min(input.version), Ord::min),
-            by_kind: BTreeMap::new(),
-            budgets: input.objects.iter().filter(|object| object.kind == Kind::Budget).copied().collect(),
+            oldest_version: kubelets.fold(version.min(input.current_version), Ord::min),
+            objects_by_kind: BTreeMap::new(),
+            pdbs: input.objects.iter().filter(|object| object.kind == Kind::Pdb).copied().collect(),
             apps_by_namespace: BTreeMap::new(),
-            edited: BTreeMap::new(),
-            new_budgets: Vec::new(),
-            notes: BTreeMap::new(),
+            edited_objects: BTreeMap::new(),
+            new_pdbs: Vec::new(),
+            objects_by_review_note: BTreeMap::new(),
         };
         for object in input.objects {
-            planner.by_kind.entry((object.kind, object.namespace)).or_default().push(*object);
+            planner.objects_by_kind.entry((object.kind, object.namespace)).or_default().push(*object);
         }
         for app in input.apps {
             planner.apps_by_namespace.entry(app.object.namespace).or_default().push(app);
@@ -103,13 +103,13 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
 
     /// The objects of a kind in a namespace. Cluster-scoped objects are in `default`.
     pub(super) fn objects_of_kind(&self, kind: Kind, namespace: &'a str) -> &[Object<'a>] {
-        self.by_kind.get(&(kind, namespace)).map_or(&[], Vec::as_slice)
+        self.objects_by_kind.get(&(kind, namespace)).map_or(&[], Vec::as_slice)
     }
 
-    /// An object with the edits that were planned so far.
-    pub(super) fn with_planned_edits<'s>(&'s self, object: &Object<'a>) -> YamlRef<'s> {
-        let edited = self.edited.get(&object.identity());
-        edited.map_or(object.at, |edited| YamlRef { file: object.at.file, node: &edited.node })
+    /// Returns the object's YAML with all edits planned so far applied.
+    pub(super) fn object_with_planned_edits<'s>(&'s self, object: &Object<'a>) -> YamlRef<'s> {
+        let edited = self.edited_objects.get(&object.identity());
+        edited.map_or(object.yaml, |edited| YamlRef { file_index: object.yaml.file_index, node: &edited.node })
     }
 
     /// Plans all requests, and returns their outcomes in the same order.
@@ -121,14 +121,15 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
         }
         let by_name: BTreeMap<&str, &WorkloadWithServices<'r, 'a>> =
             subjects.iter().map(|it| (it.app.name.as_str(), it)).collect_map();
-        let (mut outcomes, mut changes) = (vec![PatchOutcome::Unknown; requests.len()], Vec::new());
+        let (mut outcomes, mut changes) = (vec![PatchOutcome::NoMatchingField; requests.len()], Vec::new());
         for (index, SettingChangeRequest { path, value }) in requests.iter().enumerate() {
             match path.splitn(3, '.').collect::<Vec<_>>()[..] {
                 ["app", name, key] => {
                     changes.extend(WorkloadChange::from_setting(key, value).map(|change| (change, index, name)))
                 }
                 ["budget", name, key] => {
-                    outcomes[index] = self.plan_shared_pdb_change(name, key, value).unwrap_or(PatchOutcome::Unknown);
+                    outcomes[index] =
+                        self.plan_shared_pdb_change(name, key, value).unwrap_or(PatchOutcome::NoMatchingField);
                 }
                 _ => {}
             }
@@ -148,41 +149,42 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
         change: &WorkloadChange,
     ) -> Result<PlannedEdits<'a>, ManualChangeReason> {
         let app = subject.app;
-        if !matches!(change, WorkloadChange::Budget(_) | WorkloadChange::Balancer(_) | WorkloadChange::Lameduck(_)) {
+        if !matches!(change, WorkloadChange::Pdb(_) | WorkloadChange::Balancer(_) | WorkloadChange::CoreDnsLameduck(_))
+        {
             check_template_patchable(app)?;
         }
         match change {
             WorkloadChange::Replicas(count) => Ok(self.plan_replica_increase(app, *count)),
             WorkloadChange::MaxReplicas(count) => self.plan_max_replicas_increase(app, *count),
-            WorkloadChange::Budget(fields) => self.plan_pdb_add_or_update(app, fields),
-            WorkloadChange::Grace(seconds) => {
+            WorkloadChange::Pdb(fields) => self.plan_pdb_add_or_update(app, fields),
+            WorkloadChange::GracePeriod(seconds) => {
                 Ok(PlannedEdits::for_object(app.object, self.raise_grace_period(app, *seconds)))
             }
-            WorkloadChange::PreStop(seconds) => self.plan_pre_stop_sleep(subject, *seconds),
-            WorkloadChange::Lameduck(seconds) => self.plan_lameduck(app, *seconds),
-            WorkloadChange::PreStopKind => self.plan_pre_stop_handler_type(subject),
-            WorkloadChange::Readiness(timing) => self.plan_readiness_probe(subject, timing),
-            WorkloadChange::Startup(timing) => self.plan_startup_probe(subject, timing),
+            WorkloadChange::PreStopSleep(seconds) => self.plan_pre_stop_sleep(subject, *seconds),
+            WorkloadChange::CoreDnsLameduck(seconds) => self.plan_lameduck(app, *seconds),
+            WorkloadChange::PreStopHandlerType => self.plan_pre_stop_handler_type(subject),
+            WorkloadChange::ReadinessProbe(timing) => self.plan_readiness_probe(subject, timing),
+            WorkloadChange::StartupProbe(timing) => self.plan_startup_probe(subject, timing),
             WorkloadChange::Spread(topology) => self.plan_topology_spread(app, *topology),
-            WorkloadChange::OnePerHost => self.plan_host_anti_affinity(app),
+            WorkloadChange::HostAntiAffinity => self.plan_host_anti_affinity(app),
             WorkloadChange::SpreadField(fields) => self.plan_spread_constraint_fields(app, fields),
             WorkloadChange::NativeSidecar => self.plan_native_sidecar(app),
             WorkloadChange::SidecarDrain(seconds) => self.plan_sidecar_drain(app, *seconds),
-            WorkloadChange::AllowDisruption => Ok(self.plan_do_not_disrupt_removal(app)),
+            WorkloadChange::RemoveDoNotDisrupt => Ok(self.plan_do_not_disrupt_removal(app)),
             WorkloadChange::Balancer(change) => self.plan_load_balancer(subject, change),
         }
     }
 
     /// Plans a change to the PodDisruptionBudget that was imported as the `[[budget]]` table called `name`.
     fn plan_shared_pdb_change(&mut self, name: &str, key: &str, value: &str) -> Option<PatchOutcome> {
-        let mut rows = self.input.budgets.iter().flat_map(|table| &table.rows);
+        let mut rows = self.input.shared_pdb_tables.iter().flat_map(|table| &table.lines);
         let named = rows.find(|row| row.key == "name" && row.value.trim_matches('"') == name)?;
         let is_source = |object: &&Object<'_>| {
-            named.origin == Origin::Taken(object.at.location()) && name.starts_with(&to_dns_label(object.name))
+            named.origin == Origin::Taken(object.yaml.location()) && name.starts_with(&to_dns_label(object.name))
         };
-        let budget = *self.budgets.iter().find(is_source)?;
+        let budget = *self.pdbs.iter().find(is_source)?;
         let change = WorkloadChange::from_setting(&format!("pdb.{key}"), value)?;
-        let WorkloadChange::Budget(fields) = &change else { return None };
+        let WorkloadChange::Pdb(fields) = &change else { return None };
         let steps = self.plan_pdb_update(budget, fields);
         Some(self.commit_edits(&budget, &change, steps))
     }
@@ -194,7 +196,9 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
         planned: Result<PlannedEdits<'a>, ManualChangeReason>,
     ) -> PatchOutcome {
         let planned = planned.and_then(|mut planned| {
-            planned.edits.retain(|(object, edit)| EditedObject::would_change(self.with_planned_edits(object), edit));
+            planned
+                .edits
+                .retain(|(object, edit)| EditedObject::would_change(self.object_with_planned_edits(object), edit));
             planned.edits.iter().try_for_each(|(object, _)| check_not_controller_managed(object))?;
             Ok(planned)
         });
@@ -208,21 +212,24 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
                 ));
             }
         };
-        planned.notes.iter().for_each(|note| self.add_note(subject, note));
+        planned.review_notes.iter().for_each(|note| self.add_note(subject, note));
         for (object, edit) in planned.edits {
             let notes = [
                 deploy_tool_note(&object),
                 rollout_behavior_warning(&object).filter(|_| edit.path.is_in_pod_template()),
             ];
             notes.into_iter().flatten().for_each(|note| self.add_note(&object, note));
-            self.edited.entry(object.identity()).or_insert_with(|| EditedObject::new(object)).apply_and_record(edit);
+            self.edited_objects
+                .entry(object.identity())
+                .or_insert_with(|| EditedObject::new(object))
+                .apply_and_record(edit);
         }
-        self.new_budgets.extend(planned.new_budget);
+        self.new_pdbs.extend(planned.new_pdb);
         PatchOutcome::Patched
     }
 
     fn add_note(&mut self, object: &Object<'_>, note: &str) {
-        let (titles, title) = (self.notes.entry(note.to_owned()).or_default(), object.display_name());
+        let (titles, title) = (self.objects_by_review_note.entry(note.to_owned()).or_default(), object.display_name());
         if let Err(index) = titles.binary_search(&title) {
             titles.insert(index, title);
         }
@@ -231,7 +238,7 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
 
 /// Fails unless the workload's own object is in the input, with a pod template that can be changed.
 pub(super) fn check_template_patchable(app: &App<'_>) -> Result<(), ManualChangeReason> {
-    match app.shape {
+    match app.workload_kind {
         WorkloadKind::Pod => Err("A bare pod cannot be changed in place, so run it in a Deployment.".to_owned()),
         WorkloadKind::Job => Err("The pod template of a Job is immutable, so change it for the next Job.".to_owned()),
         WorkloadKind::Deployment | WorkloadKind::StatefulSet | WorkloadKind::DaemonSet => match app.object.kind {
@@ -245,11 +252,11 @@ pub(super) fn check_template_patchable(app: &App<'_>) -> Result<(), ManualChange
 /// Fails if a controller would revert a change to the object.
 fn check_not_controller_managed(object: &Object<'_>) -> Result<(), ManualChangeReason> {
     if let Some((kind, name)) = object.owner_kind_and_name() {
-        return Err(format!("An operator manages this {}, so make the change in {kind} {name}.", object.word));
+        return Err(format!("An operator manages this {}, so make the change in {kind} {name}.", object.kind_name));
     }
     // Source: kubernetes `cluster/addons/addon-manager/README.md`.
     match object.labels().contains(&("addonmanager.kubernetes.io/mode", "Reconcile")) {
-        true => Err(format!("The add-on manager reverts changes to this {}, so ask your provider.", object.word)),
+        true => Err(format!("The add-on manager reverts changes to this {}, so ask your provider.", object.kind_name)),
         false => Ok(()),
     }
 }
@@ -265,12 +272,12 @@ fn deploy_tool_note(object: &Object<'_>) -> Option<&'static str> {
 /// Returns a warning if changing the pod template would not replace all pods, or would stop all pods at once.
 fn rollout_behavior_warning(workload: &Object<'_>) -> Option<&'static str> {
     let is_held_back = workload.kind == Kind::ReplicaSet
-        || workload.at.is_true_at("spec.paused")
-        || workload.at.text_at("spec.updateStrategy.type") == Some("OnDelete")
-        || workload.at.u64_at("spec.updateStrategy.rollingUpdate.partition") > Some(0);
+        || workload.yaml.is_true_at("spec.paused")
+        || workload.yaml.text_at("spec.updateStrategy.type") == Some("OnDelete")
+        || workload.yaml.u64_at("spec.updateStrategy.rollingUpdate.partition") > Some(0);
     if is_held_back {
         return Some("a new pod template does not replace all running pods. Replace them before the upgrade.");
     }
-    (workload.at.text_at("spec.strategy.type") == Some("Recreate"))
+    (workload.yaml.text_at("spec.strategy.type") == Some("Recreate"))
         .then_some("strategy Recreate stops all pods when the patch is applied, which is an outage.")
 }

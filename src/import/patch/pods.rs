@@ -4,9 +4,9 @@ use super::change::FieldValues;
 use super::edit::{Edit, FieldPath};
 use super::planner::{ManualChangeReason, PatchPlanner, PlannedEdits, WorkloadWithServices};
 use super::yaml::{CommentedEntry, Yaml};
-use crate::base::ColdSort;
+use crate::base::DynSort;
 use crate::import::apps::hooks::{self, PreStopEffect};
-use crate::import::apps::termination::{DEFAULT_GRACE_SECONDS, SLEEP_ACTION_MINOR, serving_containers};
+use crate::import::apps::termination::{DEFAULT_GRACE_SECONDS, SLEEP_ACTION_SINCE_K8S_MINOR, serving_containers};
 use crate::import::apps::{App, mesh};
 use crate::import::tree::YamlRef;
 
@@ -16,22 +16,23 @@ const ENVOY_GATEWAY_SHUTDOWN_PATH: &str = "/shutdown/ready";
 /// The least time that a server gets to shut down after its hook, in seconds; an estimate.
 const SHUTDOWN_MARGIN_SECONDS: u64 = 5;
 /// The first minor version that enables native sidecars by default. Source: KEP-753.
-const NATIVE_SIDECAR_MINOR: u16 = 29;
+const NATIVE_SIDECAR_SINCE_K8S_MINOR: u16 = 29;
 /// Parts of the names of images that contain neither a shell nor `sleep`.
 const IMAGES_WITHOUT_SHELL: [&str; 2] = ["distroless", "coredns"];
 /// Words that suggest a credential. Text that contains one is not copied into a patch, which may be committed.
-const SECRET_WORDS: [&str; 7] = ["authorization", "bearer", "passw", "secret", "token", "apikey", "api-key"];
+const CREDENTIAL_KEYWORDS: [&str; 7] = ["authorization", "bearer", "passw", "secret", "token", "apikey", "api-key"];
 /// The port on which Istio's proxy reports its readiness. Source: istio.io, Application Requirements.
 const ISTIO_STATUS_PORT: u64 = 15021;
 
-const HOOK_REASON: &str = "Keeps the pod serving until kube-proxy and load balancers stop routing to it.";
-const PROBE_REASON: &str = "The pod gets requests, and a drain continues, only once the server is ready.";
+const PRE_STOP_PATCH_COMMENT: &str = "Keeps the pod serving until kube-proxy and load balancers stop routing to it.";
+const READINESS_PROBE_PATCH_COMMENT: &str =
+    "The pod gets requests, and a drain continues, only once the server is ready.";
 
 /// A container that serves requests, and its position in the pod template.
 #[derive(Clone, Copy)]
 struct ServingContainer<'a> {
     index: usize,
-    at: YamlRef<'a>,
+    yaml: YamlRef<'a>,
 }
 
 impl<'a> WorkloadWithServices<'_, 'a> {
@@ -41,18 +42,23 @@ impl<'a> WorkloadWithServices<'_, 'a> {
 
     fn serving_containers(&self) -> Vec<ServingContainer<'a>> {
         let serving = serving_containers(self.app, &self.client_facing_ports());
-        let all = self.app.pod.items_at("containers").enumerate().map(|(index, at)| ServingContainer { index, at });
-        all.filter(|server| serving.iter().any(|it| std::ptr::eq(it.node, server.at.node))).collect()
+        let all = self
+            .app
+            .pod_spec
+            .items_at("containers")
+            .enumerate()
+            .map(|(index, at)| ServingContainer { index, yaml: at });
+        all.filter(|server| serving.iter().any(|it| std::ptr::eq(it.node, server.yaml.node))).collect()
     }
 
     /// The TCP port on which a container serves, as a number or a name.
     fn serving_tcp_port(&self, container: YamlRef<'a>) -> Option<Yaml> {
         let is_tcp = |port: &YamlRef<'_>| matches!(port.text_at("protocol"), None | Some("TCP"));
         let clients = self.client_facing_ports();
-        let ports = self.services.iter().flat_map(|service| service.object.at.items_at("spec.ports")).filter(is_tcp);
+        let ports = self.services.iter().flat_map(|service| service.object.yaml.items_at("spec.ports")).filter(is_tcp);
         let mut targets: Vec<YamlRef<'_>> =
             ports.filter_map(|port| port.field("targetPort").or(port.field("port"))).collect();
-        targets.cold_sort_by_key(|target| !target.text().is_some_and(|it| clients.contains(&it)));
+        targets.dyn_sort_by_key(|target| !target.text().is_some_and(|it| clients.contains(&it)));
         let declared = container.items_at("ports").filter(is_tcp);
         let is_declared = |target: &&YamlRef<'_>| {
             declared.clone().any(|port| ["containerPort", "name"].iter().any(|key| port.text_at(key) == target.text()))
@@ -69,7 +75,7 @@ fn image_lacks_sleep_binary(container: YamlRef<'_>) -> bool {
 
 pub(super) fn may_hold_secret(text: &str) -> bool {
     let text = text.to_lowercase();
-    SECRET_WORDS.iter().any(|word| text.contains(word))
+    CREDENTIAL_KEYWORDS.iter().any(|word| text.contains(word))
 }
 
 /// The edits to one container's preStop hook.
@@ -77,14 +83,14 @@ pub(super) fn may_hold_secret(text: &str) -> bool {
 struct PreStopHookEdits {
     edits: Vec<Edit>,
     /// Seconds of sleep inserted before the hook's other commands. The grace period must grow by as much.
-    inserted: u64,
+    inserted_sleep_seconds: u64,
     /// Whether the hook starts to depend on the image's `sleep` program.
-    needs_program: bool,
+    needs_sleep_binary: bool,
 }
 
 impl<'a> PatchPlanner<'_, 'a> {
     fn current_grace_period(&self, app: &App<'a>) -> u64 {
-        self.with_planned_edits(&app.object)
+        self.object_with_planned_edits(&app.object)
             .u64_at("spec.template.spec.terminationGracePeriodSeconds")
             .unwrap_or(DEFAULT_GRACE_SECONDS)
     }
@@ -106,10 +112,10 @@ impl<'a> PatchPlanner<'_, 'a> {
         let app = subject.app;
         let hooks = subject.serving_containers().into_iter().map(|server| self.pre_stop_sleep_edits(server, seconds));
         let hooks: Vec<PreStopHookEdits> = hooks.collect::<Result<_, _>>()?;
-        let before = app.pod.u64_at("terminationGracePeriodSeconds").unwrap_or(DEFAULT_GRACE_SECONDS);
-        let inserted = hooks.iter().map(|hook| hook.inserted).max().filter(|inserted| *inserted > 0);
+        let before = app.pod_spec.u64_at("terminationGracePeriodSeconds").unwrap_or(DEFAULT_GRACE_SECONDS);
+        let inserted = hooks.iter().map(|hook| hook.inserted_sleep_seconds).max().filter(|inserted| *inserted > 0);
         let grace = inserted.map_or(0, |inserted| before + inserted).max(seconds + SHUTDOWN_MARGIN_SECONDS);
-        let note = hooks.iter().any(|hook| hook.needs_program).then_some(
+        let note = hooks.iter().any(|hook| hook.needs_sleep_binary).then_some(
             "the preStop hook runs `sleep` in the container. Check that the image has it; distroless and scratch \
              images do not, and the hook then has no effect.",
         );
@@ -124,7 +130,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         &self,
         subject: &WorkloadWithServices<'_, 'a>,
     ) -> Result<PlannedEdits<'a>, ManualChangeReason> {
-        let (before, after) = (subject.app.object.at, self.with_planned_edits(&subject.app.object));
+        let (before, after) = (subject.app.object.yaml, self.object_with_planned_edits(&subject.app.object));
         let hook = |server: &ServingContainer<'_>, at| {
             FieldPath::in_container(server.index, "lifecycle.preStop").find_value_in(at).map(Yaml::from_parsed)
         };
@@ -140,8 +146,8 @@ impl<'a> PatchPlanner<'_, 'a> {
         seconds: u64,
     ) -> Result<PreStopHookEdits, ManualChangeReason> {
         let path = FieldPath::in_container(server.index, "lifecycle.preStop");
-        let name = server.at.text_at("name").unwrap_or_default();
-        let existing = server.at.get("lifecycle.preStop").filter(|at| at.map_entries().next().is_some());
+        let name = server.yaml.text_at("name").unwrap_or_default();
+        let existing = server.yaml.get("lifecycle.preStop").filter(|at| at.map_entries().next().is_some());
         // A tcpSocket handler always fails, so nothing is lost by replacing it.
         if let Some(at) = existing.filter(|at| !hooks::hook_only_sleeps(*at) && at.field("tcpSocket").is_none()) {
             if at.text_at("httpGet.path") == Some(ENVOY_GATEWAY_SHUTDOWN_PATH) {
@@ -156,18 +162,18 @@ impl<'a> PatchPlanner<'_, 'a> {
         }
         let seconds = seconds
             .max(existing.map_or(0, |at| hooks::analyze_pre_stop_hook(at).sigterm_delay_millis().div_ceil(1000)));
-        let is_native = self.version.at_least(1, SLEEP_ACTION_MINOR);
-        if !is_native && image_lacks_sleep_binary(server.at) {
+        let is_native = self.oldest_version.at_least(1, SLEEP_ACTION_SINCE_K8S_MINOR);
+        if !is_native && image_lacks_sleep_binary(server.yaml) {
             return Err(format!(
                 "The image of container `{name}` has no `sleep` program, and the `sleep` action needs Kubernetes 1.30, \
                  so delay the shutdown in the application."
             ));
         }
         let (handler, edit) = if is_native {
-            let reason = format!("{HOOK_REASON} Needs Kubernetes 1.30 or later.");
+            let reason = format!("{PRE_STOP_PATCH_COMMENT} Needs Kubernetes 1.30 or later.");
             ("sleep", Edit::set(path.join("sleep.seconds"), seconds, &reason))
         } else {
-            let reason = format!("{HOOK_REASON} The image must contain `sleep`.");
+            let reason = format!("{PRE_STOP_PATCH_COMMENT} The image must contain `sleep`.");
             ("exec", Edit::set(path.join("exec.command"), Yaml::string_list(["sleep", &seconds.to_string()]), &reason))
         };
         let others = existing.into_iter().flat_map(YamlRef::map_entries).filter(|(key, _)| *key != handler);
@@ -175,8 +181,8 @@ impl<'a> PatchPlanner<'_, 'a> {
             others.map(|(key, _)| Edit::remove(path.with_key_appended(key), "A hook can have only one handler."));
         Ok(PreStopHookEdits {
             edits: [edit].into_iter().chain(removals).collect(),
-            inserted: 0,
-            needs_program: !is_native,
+            inserted_sleep_seconds: 0,
+            needs_sleep_binary: !is_native,
         })
     }
 
@@ -188,7 +194,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         let (object, servers) = (subject.app.object, subject.serving_containers());
         let path = |server: &ServingContainer<'_>| FieldPath::in_container(server.index, "readinessProbe");
         if let Some(probed) =
-            servers.iter().find(|server| path(server).find_value_in(self.with_planned_edits(&object)).is_some())
+            servers.iter().find(|server| path(server).find_value_in(self.object_with_planned_edits(&object)).is_some())
         {
             let reason = "Changes how quickly the pod becomes Ready or not Ready.";
             let edits = timing
@@ -197,13 +203,14 @@ impl<'a> PatchPlanner<'_, 'a> {
             return Ok(PlannedEdits::for_object(object, edits));
         }
         // A pod is Ready once all its containers are, so one probe is enough.
-        let reused = servers.iter().find_map(|server| Some((server, probe_from_health_endpoint(server.at)?)));
-        let tcp = || servers.iter().find_map(|server| Some((server, tcp_probe(subject.serving_tcp_port(server.at)?))));
-        let (server, NewReadinessProbe { mut fields, caveat, note }) =
+        let reused = servers.iter().find_map(|server| Some((server, probe_from_health_endpoint(server.yaml)?)));
+        let tcp =
+            || servers.iter().find_map(|server| Some((server, tcp_probe(subject.serving_tcp_port(server.yaml)?))));
+        let (server, NewReadinessProbe { mut fields, caveat, review_note: note }) =
             reused.or_else(tcp).ok_or("The manifests show no TCP port or health endpoint to probe.")?;
         fields.retain(|entry| timing.iter().all(|(field, _)| entry.key != *field));
         fields.extend(timing.iter().map(|(field, value)| CommentedEntry::new(field, value.to_yaml())));
-        let edit = Edit::set(path(server), Yaml::Map(fields), &format!("{PROBE_REASON} {caveat}"));
+        let edit = Edit::set(path(server), Yaml::Map(fields), &format!("{READINESS_PROBE_PATCH_COMMENT} {caveat}"));
         Ok(PlannedEdits::for_object(object, [edit]).with_note(note))
     }
 
@@ -217,13 +224,13 @@ impl<'a> PatchPlanner<'_, 'a> {
         let mut edits = Vec::new();
         for server in subject.serving_containers() {
             let path = FieldPath::in_container(server.index, "startupProbe");
-            if server.at.field("startupProbe").is_some() {
+            if server.yaml.field("startupProbe").is_some() {
                 edits.extend(
                     timing
                         .iter()
                         .map(|(field, value)| Edit::set(path.with_key_appended(field), value.to_yaml(), reason)),
                 );
-            } else if let Some(liveness) = server.at.field("livenessProbe") {
+            } else if let Some(liveness) = server.yaml.field("livenessProbe") {
                 let mut fields = copy_probe_handler(liveness, &["httpGet", "grpc", "tcpSocket", "exec"])
                     .ok_or("Copy the check of its livenessProbe, which may contain a credential.")?;
                 fields.retain(|entry| timing.iter().all(|(field, _)| entry.key != *field));
@@ -238,14 +245,14 @@ impl<'a> PatchPlanner<'_, 'a> {
     }
 
     fn mesh_proxy_annotations(&self, app: &App<'a>) -> Result<mesh::MeshProxyAnnotationNames, ManualChangeReason> {
-        mesh::mesh_proxy_annotation_names(app, self.input.lookup)
+        mesh::mesh_proxy_annotation_names(app, self.input.object_index)
             .ok_or_else(|| "No service mesh injects the proxy into these pods.".to_owned())
     }
 
     pub(super) fn plan_native_sidecar(&self, app: &App<'a>) -> Result<PlannedEdits<'a>, ManualChangeReason> {
-        self.require_minor_version(NATIVE_SIDECAR_MINOR)?;
+        self.require_minor_version(NATIVE_SIDECAR_SINCE_K8S_MINOR)?;
         let reason = "Makes the proxy a native sidecar, which stops only after the application has exited.";
-        let edit = Edit::set(pod_annotation_path(self.mesh_proxy_annotations(app)?.native), "true", reason);
+        let edit = Edit::set(pod_annotation_path(self.mesh_proxy_annotations(app)?.native_sidecar), "true", reason);
         Ok(PlannedEdits::for_object(app.object, [edit])
             .with_note(Some("check that your version of the mesh supports native sidecars.")))
     }
@@ -256,13 +263,19 @@ impl<'a> PatchPlanner<'_, 'a> {
         seconds: u64,
     ) -> Result<PlannedEdits<'a>, ManualChangeReason> {
         let reason = "Keeps the proxy forwarding requests until the application has stopped serving.";
-        let edit = match self.mesh_proxy_annotations(app)?.waits {
+        let edit = match self.mesh_proxy_annotations(app)?.exit_delay {
             Some(annotation) => Edit::set(pod_annotation_path(annotation), seconds.to_string(), reason),
-            None if pod_annotation_path(mesh::ISTIO_CONFIG).find_value_in(app.object.at).is_some() => {
-                return Err(format!("Set terminationDrainDuration in its pod annotation {}.", mesh::ISTIO_CONFIG));
+            None if pod_annotation_path(mesh::ISTIO_PROXY_CONFIG_ANNOTATION)
+                .find_value_in(app.object.yaml)
+                .is_some() =>
+            {
+                return Err(format!(
+                    "Set terminationDrainDuration in its pod annotation {}.",
+                    mesh::ISTIO_PROXY_CONFIG_ANNOTATION
+                ));
             }
             None => Edit::set(
-                pod_annotation_path(mesh::ISTIO_CONFIG),
+                pod_annotation_path(mesh::ISTIO_PROXY_CONFIG_ANNOTATION),
                 format!("terminationDrainDuration: {seconds}s"),
                 reason,
             ),
@@ -287,11 +300,11 @@ fn prepend_sleep_to_hook(server: ServingContainer<'_>, hook: YamlRef<'_>, second
     };
     let command: Vec<&str> = hook.items_at("exec.command").map(YamlRef::text).collect::<Option<_>>()?;
     let [shell, flag, script] = command[..] else { return (slept >= seconds).then(PreStopHookEdits::default) };
-    // The parser replaces a very long script with an empty string.
+    // An empty script may be a very long one that the YAML parser dropped, so it cannot be edited.
     if !hooks::is_shell_script_flag(shell, flag)
         || script.is_empty()
         || may_hold_secret(script)
-        || image_lacks_sleep_binary(server.at)
+        || image_lacks_sleep_binary(server.yaml)
     {
         return None;
     }
@@ -309,17 +322,16 @@ fn prepend_sleep_to_hook(server: ServingContainer<'_>, hook: YamlRef<'_>, second
     let edit = Edit::set(
         path,
         Yaml::string_list([shell, flag, &script]),
-        &format!("{HOOK_REASON} The rest of the hook is unchanged."),
+        &format!("{PRE_STOP_PATCH_COMMENT} The rest of the hook is unchanged."),
     );
-    Some(PreStopHookEdits { edits: vec![edit], inserted, needs_program: false })
+    Some(PreStopHookEdits { edits: vec![edit], inserted_sleep_seconds: inserted, needs_sleep_binary: false })
 }
 
-/// A new readiness probe.
 struct NewReadinessProbe {
     fields: Vec<CommentedEntry>,
     /// A sentence that is appended to the YAML comment above the probe.
     caveat: &'static str,
-    note: Option<&'static str>,
+    review_note: Option<&'static str>,
 }
 
 /// The handler and timeout of a probe, if it has one of these handlers and can be copied.
@@ -346,7 +358,7 @@ fn probe_from_health_endpoint(container: YamlRef<'_>) -> Option<NewReadinessProb
         return Some(NewReadinessProbe {
             fields: vec![CommentedEntry::new("httpGet", request)],
             caveat: "Istio injects the same check.",
-            note: None,
+            review_note: None,
         });
     }
     let mut probes = ["startupProbe", "livenessProbe"].into_iter().filter_map(|field| container.field(field));
@@ -354,7 +366,7 @@ fn probe_from_health_endpoint(container: YamlRef<'_>) -> Option<NewReadinessProb
     Some(NewReadinessProbe {
         fields,
         caveat: "Uses the endpoint of the startup or liveness probe. Check that it fails until the server can serve.",
-        note: Some(
+        review_note: Some(
             "the new readiness probe uses the endpoint of the startup or liveness probe. Check that it fails until the \
              server can serve.",
         ),
@@ -365,7 +377,7 @@ fn tcp_probe(port: Yaml) -> NewReadinessProbe {
     NewReadinessProbe {
         fields: vec![CommentedEntry::new("tcpSocket", Yaml::map([("port", port)]))],
         caveat: "A TCP check also passes while the server answers 503, so point it at a real readiness endpoint.",
-        note: Some(
+        review_note: Some(
             "the new readiness probe only checks that the port is open, so it also passes while the server answers \
              503. Point it at a real readiness endpoint (httpGet or grpc).",
         ),

@@ -16,7 +16,6 @@ pub(crate) fn is_label_stable_across_releases(key: &str) -> bool {
     !VOLATILE_LABELS.iter().any(|part| key.contains(part))
 }
 
-/// A label selector under construction.
 struct SelectorBuilder<'a> {
     labels: Labels<'a>,
     expressions: Vec<Yaml>,
@@ -25,14 +24,14 @@ struct SelectorBuilder<'a> {
 impl<'a> SelectorBuilder<'a> {
     /// A workload's `spec.selector`. Before apps/v1 it could be a plain mapping, or default to the template's labels.
     fn from_workload(app: &App<'a>) -> SelectorBuilder<'a> {
-        let given = app.object.at.get("spec.selector").filter(|at| at.map_entries().next().is_some());
+        let given = app.object.yaml.get("spec.selector").filter(|at| at.map_entries().next().is_some());
         let Some(at) = given else {
             let labels = app.labels.iter().filter(|(key, _)| is_label_stable_across_releases(key)).copied().collect();
             return SelectorBuilder { labels, expressions: Vec::new() };
         };
         let is_plain = at.field("matchLabels").or(at.field("matchExpressions")).is_none();
         SelectorBuilder {
-            labels: labels_at(app.object.at, if is_plain { "spec.selector" } else { "spec.selector.matchLabels" }),
+            labels: labels_at(app.object.yaml, if is_plain { "spec.selector" } else { "spec.selector.matchLabels" }),
             expressions: at.items_at("matchExpressions").map(Yaml::from_parsed).collect(),
         }
     }
@@ -45,7 +44,7 @@ impl<'a> SelectorBuilder<'a> {
     }
 
     fn to_selector(&self) -> Selector {
-        Selector::from_label_selector(YamlRef { file: 0, node: &self.to_yaml().to_node(1) })
+        Selector::from_label_selector(YamlRef { file_index: 0, node: &self.to_yaml().to_node(1) })
     }
 
     /// Adds a requirement that matches pods with the labels `own_labels` but not those with `other_labels`. `None` if
@@ -91,7 +90,7 @@ impl<'a> PatchPlanner<'_, 'a> {
     fn job_pod_labels(&self, namespace: &'a str) -> Vec<(Object<'a>, Labels<'a>)> {
         let of_kind = |kind, path: &'static str| {
             self.objects_of_kind(kind, namespace).iter().map(move |job| {
-                (*job, labels_at(job.at, path).into_iter().chain([("job-name", job.name)]).collect::<Labels<'a>>())
+                (*job, labels_at(job.yaml, path).into_iter().chain([("job-name", job.name)]).collect::<Labels<'a>>())
             })
         };
         of_kind(Kind::Job, "spec.template.metadata.labels")

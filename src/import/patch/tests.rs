@@ -3,8 +3,8 @@
 use super::*;
 use crate::import::{Imported, import};
 
-const SERVER: &str = "{name: web, image: shop/web, ports: [{name: http, containerPort: 8080}]}";
-const CLUSTER_IP: &str = "ports: [{port: 80, targetPort: http}]";
+const WEB_CONTAINER_YAML: &str = "{name: web, image: shop/web, ports: [{name: http, containerPort: 8080}]}";
+const CLUSTER_IP_SPEC_YAML: &str = "ports: [{port: 80, targetPort: http}]";
 
 fn flow_style_manifest(api_version: &str, kind: &str, metadata: &str, other_fields: &str) -> String {
     format!("---\n{{apiVersion: {api_version}, kind: {kind}, metadata: {{{metadata}}}, {other_fields}}}\n")
@@ -28,11 +28,13 @@ fn service_manifest(metadata: &str, spec: &str) -> String {
 
 /// The Deployment `web` with these containers, and its Service.
 fn web_manifests_with_containers(containers: &str) -> String {
-    deployment_manifest("web", "", &format!("containers: [{containers}]")) + &service_manifest("", CLUSTER_IP)
+    deployment_manifest("web", "", &format!("containers: [{containers}]")) + &service_manifest("", CLUSTER_IP_SPEC_YAML)
 }
 
 fn web_manifests_with_pre_stop(hook: &str) -> String {
-    web_manifests_with_containers(&SERVER.replace("ports:", &format!("lifecycle: {{preStop: {hook}}}, ports:")))
+    web_manifests_with_containers(
+        &WEB_CONTAINER_YAML.replace("ports:", &format!("lifecycle: {{preStop: {hook}}}, ports:")),
+    )
 }
 
 struct PatchResult {
@@ -53,7 +55,7 @@ fn patch_for_minor_version(minor: u16, manifests: &str, assignments: &[&str]) ->
     let requests: Vec<SettingChangeRequest> = assignments.iter().map(request).collect();
     let draft =
         plan_patches(&files, &options, Version::new(1, minor, 0), &requests).unwrap_or_else(|error| panic!("{error}"));
-    let imported = import(&draft.patched, &options).unwrap_or_else(|error| panic!("{error}"));
+    let imported = import(&draft.patched_input, &options).unwrap_or_else(|error| panic!("{error}"));
     PatchResult { draft, imported }
 }
 
@@ -66,38 +68,40 @@ fn patch_manifests(manifests: &str, assignments: &[&str]) -> PatchResult {
 impl PatchResult {
     /// Returns the contents of a patch file without its comments.
     fn file_text(&self, name: &str) -> String {
-        let files = patch_folder_files(&self.draft.objects, &[]);
+        let files = patch_folder_files(&self.draft.files, &[]);
         let (_, text) = files.iter().find(|file| file.0 == name).unwrap_or_else(|| panic!("{files:#?}"));
         text.lines().filter(|line| !line.trim_start().starts_with('#')).map(|line| format!("{line}\n")).collect()
     }
 
     fn file_names(&self) -> Vec<&str> {
-        self.draft.objects.iter().map(|file| file.name.as_str()).collect()
+        self.draft.files.iter().map(|file| file.name.as_str()).collect()
     }
 
     /// Returns the value of a key of `[app.web]` after the patch.
     fn patched_web_setting(&self, key: &str) -> &str {
-        let mut rows = self.imported.tables.iter().filter(|it| it.header == "[app.web]").flat_map(|it| &it.rows);
+        let mut rows = self.imported.tables.iter().filter(|it| it.header == "[app.web]").flat_map(|it| &it.lines);
         rows.find(|row| row.key == key).map_or("unset", |row| &row.value)
     }
 
     /// Returns the manual instruction for the only request, and asserts that nothing was patched.
     fn manual_instruction(&self) -> &str {
-        let ([PatchOutcome::Manual(instruction)], []) = (&self.draft.outcomes[..], &self.draft.objects[..]) else {
+        let ([PatchOutcome::Manual(instruction)], []) = (&self.draft.outcomes[..], &self.draft.files[..]) else {
             panic!("{:#?}", self.draft.outcomes)
         };
         instruction
     }
 
     fn has_note_containing(&self, part: &str) -> bool {
-        self.draft.notes.keys().any(|note| note.contains(part))
+        self.draft.objects_by_review_note.keys().any(|note| note.contains(part))
     }
 }
 
 #[test]
 fn pre_stop_hook_is_added_to_the_serving_container_and_extends_the_grace_period() {
     let patch = patch_manifests(
-        &web_manifests_with_containers(&format!("{{name: exporter, image: e}}, {SERVER}, {{name: logs, image: l}}")),
+        &web_manifests_with_containers(&format!(
+            "{{name: exporter, image: e}}, {WEB_CONTAINER_YAML}, {{name: logs, image: l}}"
+        )),
         &["pre_stop='60s'"],
     );
     let expected = "\
@@ -120,12 +124,12 @@ spec:
                 # routing to it. Needs Kubernetes 1.30 or later.
                 seconds: 60
 ";
-    assert_eq!(patch.draft.objects[0].text, expected);
+    assert_eq!(patch.draft.files[0].text, expected);
     assert_eq!([patch.patched_web_setting("pre_stop"), patch.patched_web_setting("grace")], ["\"60s\"", "\"65s\""]);
 }
 
 #[test]
-fn a_sleep_beyond_the_grace_period_is_an_error_in_the_input() {
+fn pre_stop_sleep_longer_than_the_grace_period_fails_the_import() {
     let import = |seconds| {
         let files =
             Files::of_text("all.yaml", &web_manifests_with_pre_stop(&format!("{{sleep: {{seconds: {seconds}}}}}")))
@@ -137,7 +141,7 @@ fn a_sleep_beyond_the_grace_period_is_an_error_in_the_input() {
 }
 
 #[test]
-fn pre_stop_handler_is_one_that_the_cluster_and_the_image_support() {
+fn pre_stop_patch_uses_a_handler_type_that_the_cluster_and_image_support() {
     let replaced =
         patch_manifests(&web_manifests_with_pre_stop("{exec: {command: [sleep, '2']}}"), &["pre_stop='10s'"]);
     assert!(replaced.file_text("deployment-web.yaml").ends_with("seconds: 10\n              exec: null\n"));
@@ -147,7 +151,7 @@ fn pre_stop_handler_is_one_that_the_cluster_and_the_image_support() {
             && old.has_note_containing("`sleep`")
     );
     assert_eq!([replaced.patched_web_setting("pre_stop"), old.patched_web_setting("pre_stop")], ["\"10s\""; 2]);
-    let distroless = web_manifests_with_containers(&SERVER.replace("shop/web", "gcr.io/distroless/java"));
+    let distroless = web_manifests_with_containers(&WEB_CONTAINER_YAML.replace("shop/web", "gcr.io/distroless/java"));
     assert!(
         patch_for_minor_version(29, &distroless, &["pre_stop='10s'"])
             .manual_instruction()
@@ -178,7 +182,7 @@ fn sleep_is_prepended_to_a_shell_hook_and_other_hooks_need_a_manual_change() {
 
 #[test]
 fn a_custom_resource_gets_a_json_patch_that_keeps_its_container() {
-    let rollout = web_manifests_with_containers(SERVER)
+    let rollout = web_manifests_with_containers(WEB_CONTAINER_YAML)
         .replace("apps/v1, kind: Deployment", "argoproj.io/v1alpha1, kind: Rollout");
     let expected = "
 - op: test
@@ -194,23 +198,27 @@ fn a_custom_resource_gets_a_json_patch_that_keeps_its_container() {
     let patch = patch_manifests(&rollout, &["pre_stop='10s'"]);
     assert_eq!(patch.file_text("rollout-web.yaml"), expected);
     assert!(patch.file_text("kustomization.yaml").contains("target:\n      group: argoproj.io\n      kind: Rollout\n"));
-    assert!(patch.file_text(SCRIPT).contains("kubectl patch rollout.argoproj.io/web --type=json --patch-file"));
+    assert!(
+        patch
+            .file_text(APPLY_SCRIPT_FILE_NAME)
+            .contains("kubectl patch rollout.argoproj.io/web --type=json --patch-file")
+    );
 }
 
 #[test]
 fn a_readiness_probe_reuses_a_health_endpoint_and_never_probes_udp() {
     let live = web_manifests_with_containers(
-        &SERVER.replace("ports:", "livenessProbe: {httpGet: {path: /healthz, port: http}}, ports:"),
+        &WEB_CONTAINER_YAML.replace("ports:", "livenessProbe: {httpGet: {path: /healthz, port: http}}, ports:"),
     );
     let reused = patch_manifests(&live, &["readiness={period='2s'}"]);
     assert!(reused.file_text("deployment-web.yaml").contains("httpGet:\n              path: /healthz\n"));
     assert_eq!(reused.patched_web_setting("readiness"), "{ period = \"2s\" }");
-    let tcp = patch_manifests(&web_manifests_with_containers(SERVER), &["readiness={}"]);
+    let tcp = patch_manifests(&web_manifests_with_containers(WEB_CONTAINER_YAML), &["readiness={}"]);
     assert!(
         tcp.file_text("deployment-web.yaml").contains("tcpSocket:\n              port: http\n")
             && tcp.has_note_containing("503")
     );
-    let udp = web_manifests_with_containers(SERVER).replace("port: 80,", "port: 80, protocol: UDP,");
+    let udp = web_manifests_with_containers(WEB_CONTAINER_YAML).replace("port: 80,", "port: 80, protocol: UDP,");
     assert!(patch_manifests(&udp, &["readiness={}"]).manual_instruction().contains("no TCP port"));
 }
 
@@ -219,7 +227,7 @@ fn startup_probe_copies_the_liveness_check_unless_it_may_contain_a_credential() 
     let of = |command: &str| {
         let probe = format!("livenessProbe: {{exec: {{command: [{command}]}}, periodSeconds: 1}}, ports:");
         patch_manifests(
-            &web_manifests_with_containers(&SERVER.replace("ports:", &probe)),
+            &web_manifests_with_containers(&WEB_CONTAINER_YAML.replace("ports:", &probe)),
             &["startup={period='5s', failure_threshold=24}"],
         )
     };
@@ -231,7 +239,8 @@ fn startup_probe_copies_the_liveness_check_unless_it_may_contain_a_credential() 
 
 #[test]
 fn new_pdb_uses_the_workload_selector_and_adds_no_namespace() {
-    let manifests = deployment_manifest("web", "app.kubernetes.io/version: v1", &format!("containers: [{SERVER}]"));
+    let manifests =
+        deployment_manifest("web", "app.kubernetes.io/version: v1", &format!("containers: [{WEB_CONTAINER_YAML}]"));
     let patch = patch_manifests(&manifests, &["pdb={max_unavailable=1}"]);
     let expected = "apiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata:\n  name: web\nspec:\n  \
                     maxUnavailable: 1\n  selector:\n    matchLabels:\n      app: web\n";
@@ -248,7 +257,7 @@ fn new_pdb_uses_the_workload_selector_and_adds_no_namespace() {
 
 #[test]
 fn no_pod_gets_a_second_pdb() {
-    let pod = format!("containers: [{SERVER}]");
+    let pod = format!("containers: [{WEB_CONTAINER_YAML}]");
     let both = deployment_manifest("web", "", &pod) + &deployment_manifest("canary", "track: canary", &pod);
     let two = patch_manifests(&both, &["pdb={max_unavailable=1}", "app:canary:pdb={max_unavailable=1}"]);
     assert_eq!(two.imported.scenario.matches("\npdb = ").count(), 2);
@@ -261,9 +270,10 @@ fn no_pod_gets_a_second_pdb() {
             .manual_instruction()
             .contains("PodDisruptionBudget all")
     );
-    for (manifests, set) in
-        [(both, "budget:all:max_unavailable=1"), (web_manifests_with_containers(SERVER), "pdb={max_unavailable=1}")]
-    {
+    for (manifests, set) in [
+        (both, "budget:all:max_unavailable=1"),
+        (web_manifests_with_containers(WEB_CONTAINER_YAML), "pdb={max_unavailable=1}"),
+    ] {
         let changed = patch_manifests(&(manifests + &budget), &[set]);
         assert_eq!(changed.file_names(), ["pdb-all.yaml"]);
         assert!(changed.file_text("pdb-all.yaml").ends_with("spec:\n  maxUnavailable: 1\n  minAvailable: null\n"));
@@ -279,11 +289,12 @@ fn under_an_autoscaler_the_minimum_is_raised_instead_of_the_replicas() {
         "name: web",
         &format!("spec: {{{target}, maxReplicas: 1}}"),
     );
-    let patch = patch_manifests(&(web_manifests_with_containers(SERVER) + &hpa), &["replicas=2", "hpa.min=2"]);
+    let patch =
+        patch_manifests(&(web_manifests_with_containers(WEB_CONTAINER_YAML) + &hpa), &["replicas=2", "hpa.min=2"]);
     assert_eq!((patch.file_names(), patch.patched_web_setting("replicas")), (vec!["hpa-web.yaml"], "2"));
     assert!(patch.file_text("hpa-web.yaml").ends_with("spec:\n  minReplicas: 2\n  maxReplicas: 2\n"));
     let keda = flow_style_manifest("keda.sh/v1alpha1", "ScaledObject", "name: web", &format!("spec: {{{target}}}"));
-    let patch = patch_manifests(&(web_manifests_with_containers(SERVER) + &keda), &["replicas=2"]);
+    let patch = patch_manifests(&(web_manifests_with_containers(WEB_CONTAINER_YAML) + &keda), &["replicas=2"]);
     assert_eq!(patch.file_text("scaledobject-web.yaml"), "\n- op: add\n  path: /spec/minReplicaCount\n  value: 2\n");
 }
 
@@ -292,7 +303,9 @@ fn replicas_added_to_a_healthy_live_workload_are_not_imported_as_missing_pods() 
     let status =
         "status: {observedGeneration: 1, replicas: 1, readyReplicas: 1, availableReplicas: 1}, spec: {replicas: 1,";
     for kind in ["Deployment", "StatefulSet"] {
-        let live = web_manifests_with_containers(SERVER).replacen("spec: {", status, 1).replace("Deployment", kind);
+        let live = web_manifests_with_containers(WEB_CONTAINER_YAML)
+            .replacen("spec: {", status, 1)
+            .replace("Deployment", kind);
         let patch = patch_manifests(&live, &["replicas=2"]);
         assert_eq!(
             [patch.patched_web_setting("replicas"), patch.patched_web_setting("pods")],
@@ -315,7 +328,7 @@ fn replicas_added_to_a_healthy_live_workload_are_not_imported_as_missing_pods() 
 #[test]
 fn spread_patch_uses_only_fields_the_cluster_supports_and_keeps_other_constraints() {
     let file = |minor| {
-        patch_for_minor_version(minor, &web_manifests_with_containers(SERVER), &["spread='hosts'"])
+        patch_for_minor_version(minor, &web_manifests_with_containers(WEB_CONTAINER_YAML), &["spread='hosts'"])
             .file_text("deployment-web.yaml")
     };
     let has = |minor| ["nodeTaintsPolicy: Honor", "- pod-template-hash"].map(|field| file(minor).contains(field));
@@ -323,7 +336,7 @@ fn spread_patch_uses_only_fields_the_cluster_supports_and_keeps_other_constraint
     for (key, operation) in [("kubernetes.io/hostname", "Constraints/0/whenUnsatisfiable"), ("rack", "Constraints/-")] {
         let soft = format!(
             "topologySpreadConstraints: [{{maxSkew: 1, topologyKey: {key}, whenUnsatisfiable: ScheduleAnyway, \
-             labelSelector: {{matchLabels: {{app: web}}}}}}], containers: [{SERVER}]"
+             labelSelector: {{matchLabels: {{app: web}}}}}}], containers: [{WEB_CONTAINER_YAML}]"
         );
         let patch = patch_manifests(&deployment_manifest("web", "", &soft), &["spread='hosts'"]);
         assert!(patch.file_text("deployment-web.yaml").contains(operation), "{key}");
@@ -333,7 +346,7 @@ fn spread_patch_uses_only_fields_the_cluster_supports_and_keeps_other_constraint
         );
     }
     assert_eq!(
-        patch_manifests(&web_manifests_with_containers(SERVER), &["spread='one-per-host'"])
+        patch_manifests(&web_manifests_with_containers(WEB_CONTAINER_YAML), &["spread='one-per-host'"])
             .patched_web_setting("spread"),
         "\"one-per-host\""
     );
@@ -344,8 +357,8 @@ fn load_balancer_settings_go_to_the_service_and_the_namespace() {
     let aws = "service.beta.kubernetes.io/aws-load-balancer-";
     let behind = |annotations: &str, spec: &str| {
         let metadata = format!("annotations: {{{annotations}}}");
-        deployment_manifest("web", "", &format!("containers: [{SERVER}]"))
-            + &service_manifest(&metadata, &format!("type: LoadBalancer, {spec}{CLUSTER_IP}"))
+        deployment_manifest("web", "", &format!("containers: [{WEB_CONTAINER_YAML}]"))
+            + &service_manifest(&metadata, &format!("type: LoadBalancer, {spec}{CLUSTER_IP_SPEC_YAML}"))
     };
     let classic = behind(&format!("{aws}internal: 'true'"), "externalTrafficPolicy: Local, ");
     let patch =
@@ -357,7 +370,7 @@ fn load_balancer_settings_go_to_the_service_and_the_namespace() {
         ],
         ["\"60s\"", "unset"]
     );
-    assert!(!patch.draft.objects[0].restarts_pods && !patch.file_text("service-web.yaml").contains("null"));
+    assert!(!patch.draft.files[0].restarts_pods && !patch.file_text("service-web.yaml").contains("null"));
 
     let nlb = behind(&format!("{aws}type: nlb-ip, {aws}target-group-attributes: stickiness.enabled=true"), "");
     let patch = patch_manifests(&nlb, &["load_balancer.draining='60s'", "load_balancer.on_down='keep'"]);
@@ -375,7 +388,7 @@ fn load_balancer_settings_go_to_the_service_and_the_namespace() {
 #[test]
 fn an_injected_proxy_is_configured_with_annotations() {
     for mark in ["sidecar.istio.io/inject: 'true'", "linkerd.io/inject: enabled"] {
-        let meshed = deployment_manifest("web", mark, &format!("containers: [{SERVER}]"));
+        let meshed = deployment_manifest("web", mark, &format!("containers: [{WEB_CONTAINER_YAML}]"));
         assert_eq!(
             patch_manifests(&meshed, &["sidecar.native=true"]).patched_web_setting("sidecar"),
             "{ native = true }"
@@ -391,7 +404,11 @@ fn an_injected_proxy_is_configured_with_annotations() {
 fn operator_and_helm_managed_objects_get_a_note_on_where_to_make_the_change() {
     let with = |metadata: &str| {
         patch_manifests(
-            &web_manifests_with_containers(SERVER).replacen("name: web", &format!("name: web, {metadata}"), 1),
+            &web_manifests_with_containers(WEB_CONTAINER_YAML).replacen(
+                "name: web",
+                &format!("name: web, {metadata}"),
+                1,
+            ),
             &["replicas=2"],
         )
     };
@@ -399,15 +416,19 @@ fn operator_and_helm_managed_objects_get_a_note_on_where_to_make_the_change() {
     let helm = with("labels: {app.kubernetes.io/managed-by: Helm}");
     assert!(helm.has_note_containing("chart's values") && helm.patched_web_setting("replicas") == "2");
     assert_eq!(
-        patch_manifests(&web_manifests_with_containers(SERVER), &["on_sigterm='drain'"]).draft.outcomes,
-        [PatchOutcome::Unknown]
+        patch_manifests(&web_manifests_with_containers(WEB_CONTAINER_YAML), &["on_sigterm='drain'"]).draft.outcomes,
+        [PatchOutcome::NoMatchingField]
     );
 }
 
 #[test]
 fn file_names_are_unique_and_every_copy_of_an_object_is_patched() {
     let named = |metadata: &str| {
-        deployment_manifest("web", "", &format!("containers: [{SERVER}]")).replacen("name: web", metadata, 1)
+        deployment_manifest("web", "", &format!("containers: [{WEB_CONTAINER_YAML}]")).replacen(
+            "name: web",
+            metadata,
+            1,
+        )
     };
     let all = ["name: web", "name: web", "name: web, namespace: shop", "name: kustomization, namespace: x"]
         .map(named)

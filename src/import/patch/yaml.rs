@@ -207,7 +207,7 @@ mod tests {
             let parsed = parse_documents(
                 &text, 1, &mut Vec::new()
             ).map_err(|it| TestCaseError::fail(format!("{it:?}\n{text}")))?;
-            let read = |node: &YamlNode| Yaml::from_parsed(YamlRef { file: 0, node });
+            let read = |node: &YamlNode| Yaml::from_parsed(YamlRef { file_index: 0, node });
             prop_assert_eq!(parsed.iter().map(read).collect::<Vec<_>>(), [read(&value.to_node(1))], "{}", text);
         }
     }

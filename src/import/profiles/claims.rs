@@ -9,49 +9,50 @@ use crate::import::apps::volumes::storage_class_of;
 use crate::import::objects::Object;
 use crate::import::tree::{Location, YamlRef};
 
-/// The volumes of one storage system.
+/// The PersistentVolumeClaims that one storage system provides, and the workloads that mount them.
 #[derive(Debug, Default)]
 pub(super) struct StorageSystemPvcs<'a> {
     pub(super) count: u64,
     /// The indexes of the workloads that mount one of the volumes.
-    pub(super) users: BTreeSet<usize>,
+    pub(super) mounting_workloads: BTreeSet<usize>,
     /// The volumes' StorageClasses, as far as they are in the input.
     pub(super) classes: Vec<Object<'a>>,
-    /// Where one of the claims is.
-    pub(super) example: Option<Location>,
+    /// The location of one of the PersistentVolumeClaims in the input.
+    pub(super) example_location: Option<Location>,
 }
 
 impl<'a> StorageSystemPvcs<'a> {
-    pub(super) fn find_provided_by(
-        source: &StorageProvisioner,
+    pub(super) fn find_by_provisioner(
+        provisioner: &StorageProvisioner,
         apps: &[App<'a>],
         index: &ObjectIndex<'a>,
     ) -> StorageSystemPvcs<'a> {
         let mut claims = StorageSystemPvcs::default();
         for claim in index.all_of_kind("PersistentVolumeClaim") {
-            claims.count += u64::from(claims.record_pvc_if_provided(claim.at, source, index));
+            claims.count += u64::from(claims.record_pvc_if_provisioner_matches(claim.yaml, provisioner, index));
         }
         for (user, app) in apps.iter().enumerate() {
             let claim = |name: &str| index.get("PersistentVolumeClaim", app.object.namespace, name);
-            let names = app.pod.items_at("volumes").filter_map(|it| it.text_at("persistentVolumeClaim.claimName"));
-            let mut is_user =
-                names.filter_map(claim).any(|claim| claims.record_pvc_if_provided(claim.at, source, index));
-            for template in app.object.at.items_at("spec.volumeClaimTemplates") {
+            let names = app.pod_spec.items_at("volumes").filter_map(|it| it.text_at("persistentVolumeClaim.claimName"));
+            let mut is_user = names
+                .filter_map(claim)
+                .any(|claim| claims.record_pvc_if_provisioner_matches(claim.yaml, provisioner, index));
+            for template in app.object.yaml.items_at("spec.volumeClaimTemplates") {
                 let first = format!("{}-{}-0", template.text_at("metadata.name").unwrap_or_default(), app.object.name);
-                let created = claim(&first).map(|claim| claim.at);
-                if claims.record_pvc_if_provided(created.unwrap_or(template), source, index) {
+                let created = claim(&first).map(|claim| claim.yaml);
+                if claims.record_pvc_if_provisioner_matches(created.unwrap_or(template), provisioner, index) {
                     claims.count += if created.is_some() { 0 } else { u64::from(app.replicas.value) };
                     is_user = true;
                 }
             }
-            claims.users.extend(is_user.then_some(user));
+            claims.mounting_workloads.extend(is_user.then_some(user));
         }
         claims
     }
 
     /// Returns whether the storage system provides a claim, and if so records its StorageClass. A claim that relies on
     /// an unknown default class counts, because a storage system usually installs the default.
-    fn record_pvc_if_provided(
+    fn record_pvc_if_provisioner_matches(
         &mut self,
         claim: YamlRef<'_>,
         source: &StorageProvisioner,
@@ -59,13 +60,13 @@ impl<'a> StorageSystemPvcs<'a> {
     ) -> bool {
         let (name, class) = storage_class_of(claim, index);
         let is_provided = match class {
-            Some(class) => class.at.text_at("provisioner") == Some(&source.provisioner),
-            None => name.is_none_or(|name| source.classes.iter().any(|pattern| pattern.fits(name))),
+            Some(class) => class.yaml.text_at("provisioner") == Some(&source.provisioner),
+            None => name.is_none_or(|name| source.storage_classes.iter().any(|pattern| pattern.fits(name))),
         };
         if is_provided {
             let is_new = |class: &Object<'_>| self.classes.iter().all(|known| known.name != class.name);
             self.classes.extend(class.filter(is_new));
-            self.example = self.example.or(Some(claim.location()));
+            self.example_location = self.example_location.or(Some(claim.location()));
         }
         is_provided
     }

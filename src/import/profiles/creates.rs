@@ -6,7 +6,7 @@ use super::expression::{ExprValue, ExprVariables, Expression};
 use super::manifest::{self, YamlTemplate};
 use super::query::{NamedQueries, ObjectQuery};
 use super::{Profile, Profiles};
-use crate::base::ColdSort;
+use crate::base::DynSort;
 use crate::config::{Item, Place, Problem, Reader, Sources, TextSpan, code};
 use crate::import::apps::lookup::ObjectIndex;
 use crate::import::kinds::Kind;
@@ -18,10 +18,10 @@ use crate::import::tree::{YamlNode, YamlValue};
 /// A `[[creates]]` table of a profile.
 #[derive(Clone, Debug)]
 pub(super) struct OperatorCreationRule {
-    /// The objects for which the operator creates others.
-    pub(super) from: Vec<ObjectQuery>,
-    /// A list in such an object. The manifest is built once for each of its items.
-    each: Option<Expression>,
+    /// Queries for the owner objects, such as custom resources, for which the operator creates objects.
+    pub(super) owner_queries: Vec<ObjectQuery>,
+    /// An expression that selects a list in the owner object. The manifest is generated once for each list item.
+    for_each_item: Option<Expression>,
     lookups: NamedQueries,
     manifest: Vec<YamlTemplate>,
 }
@@ -41,19 +41,19 @@ impl OperatorCreationRule {
             let place = locate_line_in_toml_string(&text, mistake.line, sources);
             reader.problems().report(Problem::error(
                 code::VALUE,
-                format!("`{}`: {}", text.path(), mistake.text),
+                format!("`{}`: {}", text.path(), mistake.message),
                 place,
             ));
         }
         reader.finish();
-        OperatorCreationRule { from, each, lookups, manifest }
+        OperatorCreationRule { owner_queries: from, for_each_item: each, lookups, manifest }
     }
 
     /// The objects that the operator creates for `owner`.
     fn build_owned_objects<'a>(&self, owner: &Object<'a>, index: &ObjectIndex<'a>) -> Vec<Document> {
-        let mut scope = ExprVariables { object: Some(owner.at), names: Vec::new() };
+        let mut scope = ExprVariables { object: Some(owner.yaml), bindings: Vec::new() };
         self.lookups.bind_results_as_variables(&mut scope, index, owner.namespace);
-        let items: Vec<Option<ExprValue<'_>>> = match self.each.as_ref().map(|each| each.evaluate(&scope)) {
+        let items: Vec<Option<ExprValue<'_>>> = match self.for_each_item.as_ref().map(|each| each.evaluate(&scope)) {
             None => vec![None],
             Some(Some(ExprValue::Node(list))) => list.list_items().map(|item| Some(ExprValue::Node(item))).collect(),
             Some(Some(ExprValue::Text { .. }) | None) => Vec::new(),
@@ -61,15 +61,21 @@ impl OperatorCreationRule {
         let mut documents = Vec::new();
         for item in items {
             scope.define_variable("item", item);
-            let nodes = self.manifest.iter().filter_map(|blueprint| blueprint.instantiate(&scope, owner.at.location()));
-            documents
-                .extend(nodes.map(|node| Document { file: owner.at.file, node: with_owner_reference(node, owner) }));
+            let nodes =
+                self.manifest.iter().filter_map(|blueprint| blueprint.instantiate(&scope, owner.yaml.location()));
+            documents.extend(
+                nodes.map(|node| Document {
+                    file_index: owner.yaml.file_index,
+                    node: with_owner_reference(node, owner),
+                }),
+            );
         }
         documents
     }
 }
 
-/// The place of a line within the multi-line string `text`, or else of the string.
+/// Returns the source position of line `line` of the multi-line TOML string `text`, falling back to the string's
+/// position.
 fn locate_line_in_toml_string(text: &Item<'_>, line: u32, sources: &Sources) -> Place {
     let Place::At(source, span) = text.place() else { return text.place() };
     let written = sources.text(source).get(span.start..span.end).unwrap_or_default();
@@ -83,14 +89,15 @@ fn locate_line_in_toml_string(text: &Item<'_>, line: u32, sources: &Sources) -> 
 fn with_owner_reference(mut node: YamlNode, owner: &Object<'_>) -> YamlNode {
     let line = node.line;
     let text = |text: &str| YamlNode { line, value: YamlValue::Scalar { text: text.into(), quoted: true } };
-    let reference = [("apiVersion", owner.api), ("kind", owner.word), ("name", owner.name)];
+    let reference = [("apiVersion", owner.api_version), ("kind", owner.kind_name), ("name", owner.name)];
     let reference = YamlValue::Map(reference.iter().map(|(key, value)| ((*key).into(), text(value))).collect());
     let references = YamlNode { line, value: YamlValue::List(vec![YamlNode { line, value: reference }]) };
     if let YamlValue::Map(fields) = &mut node.value
         && let Some((_, metadata)) = fields.iter_mut().find(|(key, _)| &**key == "metadata")
         && let YamlValue::Map(metadata) = &mut metadata.value
     {
-        metadata.extend(owner.at.text_at("metadata.namespace").map(|namespace| ("namespace".into(), text(namespace))));
+        metadata
+            .extend(owner.yaml.text_at("metadata.namespace").map(|namespace| ("namespace".into(), text(namespace))));
         metadata.push(("ownerReferences".into(), references));
     }
     node
@@ -105,15 +112,15 @@ impl<'a> ExistingPods<'a> {
         let workloads = objects.iter().filter(|it| is_workload_kind(it.kind) && it.kind != Kind::Job);
         for object in workloads.filter(|it| namespaces.contains(it.namespace)) {
             let path = if object.kind == Kind::Pod { "metadata.labels" } else { "spec.template.metadata.labels" };
-            all.entry(object.namespace).or_default().push((object.kind, labels_at(object.at, path)));
+            all.entry(object.namespace).or_default().push((object.kind, labels_at(object.yaml, path)));
         }
         ExistingPods(all)
     }
 
-    /// Whether the input already has the pods of the workload `created`. A DaemonSet takes over bare pods instead,
-    /// because it stands for one pod on each present and future node.
+    /// Whether the input already has pods that the operator-created workload `created` selects. For a DaemonSet, bare
+    /// Pods do not count, because it must also run pods on future nodes.
     fn has_pods_of_workload(&self, created: &Object<'_>) -> bool {
-        let Some(selector) = created.at.get("spec.selector").filter(|_| is_workload_kind(created.kind)) else {
+        let Some(selector) = created.yaml.get("spec.selector").filter(|_| is_workload_kind(created.kind)) else {
             return false;
         };
         let selector = Selector::from_label_selector(selector);
@@ -125,7 +132,8 @@ impl<'a> ExistingPods<'a> {
 impl Profile {
     /// Whether the profile reads objects of this kind, or knows that they have no pods of their own.
     fn recognizes_object_kind(&self, object: &Object<'_>) -> bool {
-        let mut sources = self.creates.iter().flat_map(|rule| &rule.from).chain(&self.reads);
+        let mut sources =
+            self.creation_rules.iter().flat_map(|rule| &rule.owner_queries).chain(&self.extra_resource_queries);
         sources.any(|query| query.matches_group_and_kind(object))
     }
 }
@@ -135,7 +143,7 @@ impl Profiles {
     pub(in crate::import) fn generate_operator_objects(&self, objects: &mut [Object<'_>]) -> Vec<Document> {
         for object in objects.iter_mut().filter(|object| object.kind == Kind::Other) {
             if self.iter().any(|profile| profile.recognizes_object_kind(object)) {
-                object.kind = Kind::Profiled;
+                object.kind = Kind::KnownCustomResource;
             }
         }
         let index = ObjectIndex::new(objects);
@@ -143,14 +151,16 @@ impl Profiles {
             objects.iter().filter(|it| it.kind == Kind::Pod).map(|it| it.namespace).collect();
         // An export of a live cluster already shows everything that the operator has created.
         let is_exported = |owner: &Object<'_>| {
-            owner.kind == Kind::Profiled
-                && owner.at.get("metadata.uid").is_some()
+            owner.kind == Kind::KnownCustomResource
+                && owner.yaml.get("metadata.uid").is_some()
                 && with_pods.contains(owner.namespace)
         };
         let mut documents = Vec::new();
-        for rule in self.iter().flat_map(|profile| &profile.creates) {
-            let owners =
-                rule.from.iter().flat_map(|query| query.find_matching_objects(&index, None, &ExprVariables::default()));
+        for rule in self.iter().flat_map(|profile| &profile.creation_rules) {
+            let owners = rule
+                .owner_queries
+                .iter()
+                .flat_map(|query| query.find_matching_objects(&index, None, &ExprVariables::default()));
             documents.extend(
                 owners.filter(|owner| !is_exported(owner)).flat_map(|owner| rule.build_owned_objects(&owner, &index)),
             );
@@ -159,7 +169,8 @@ impl Profiles {
     }
 }
 
-/// Returns `objects` together with those of the `created` documents that the input lacks, in the usual order.
+/// Returns `objects` plus the operator-created objects in `created` that the input lacks, sorted like the input
+/// objects.
 pub(in crate::import) fn merge_operator_objects<'a>(
     objects: &[Object<'a>],
     created: &'a [Document],
@@ -174,14 +185,15 @@ pub(in crate::import) fn merge_operator_objects<'a>(
         if object.name.is_empty() || pods.has_pods_of_workload(&object) || !known.insert(object.identity()) {
             continue;
         }
-        // A workload with its owner's name stands for pods that the operator manages, so reports name the owner.
+        // A generated workload that is named after its owner represents operator-managed pods, so report it under the
+        // owner's kind.
         if let Some((kind, _)) =
             object.owner_kind_and_name().filter(|(_, name)| *name == object.name && is_workload_kind(object.kind))
         {
-            object.word = kind;
+            object.kind_name = kind;
         }
         all.push(object);
     }
-    all.cold_sort_by_key(Object::identity);
+    all.dyn_sort_by_key(Object::identity);
     all
 }

@@ -5,13 +5,14 @@
 
 use crate::import::tree::{Location, YamlRef, YamlValue};
 
-/// The fields of an object with which a path may start. Other paths start with a name from the [`ExprVariables`].
-const OBJECT_FIELDS: [&str; 4] = ["metadata", "spec", "status", "data"];
+/// The top-level Kubernetes object fields that an expression's path may start with. Other paths start with a variable
+/// from [`ExprVariables`].
+const OBJECT_TOP_LEVEL_FIELDS: [&str; 4] = ["metadata", "spec", "status", "data"];
 
 /// A value that an expression yields.
 #[derive(Clone, Debug)]
 pub(super) enum ExprValue<'a> {
-    /// A value of the input, of any type.
+    /// A YAML node of any type from the input files.
     Node(YamlRef<'a>),
     /// A literal, or text that was computed from the input at `source`.
     Text { text: String, source: Option<Location> },
@@ -30,7 +31,7 @@ impl ExprValue<'_> {
         }
     }
 
-    /// Where in the input the value comes from. `None` for a literal of the profile.
+    /// The value's location in the input files. `None` for a literal written in the product profile.
     pub(super) fn input_location(&self) -> Option<Location> {
         match self {
             ExprValue::Node(at) => Some(at.location()),
@@ -51,23 +52,23 @@ impl ExprValue<'_> {
     }
 }
 
-/// What the paths of an expression refer to.
+/// The object and named variables that the paths in a `$(...)` expression are resolved against.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ExprVariables<'a> {
-    /// The object of the paths that start with one of [`OBJECT_FIELDS`].
+    /// The Kubernetes object that paths starting with one of [`OBJECT_TOP_LEVEL_FIELDS`] are resolved against.
     pub(super) object: Option<YamlRef<'a>>,
-    pub(super) names: Vec<(String, Vec<ExprValue<'a>>)>,
+    pub(super) bindings: Vec<(String, Vec<ExprValue<'a>>)>,
 }
 
 impl<'a> ExprVariables<'a> {
     pub(super) fn define_variable(&mut self, name: &str, values: impl IntoIterator<Item = ExprValue<'a>>) {
-        self.names.push((name.to_owned(), values.into_iter().collect()));
+        self.bindings.push((name.to_owned(), values.into_iter().collect()));
     }
 
     /// All values at a path. There can be several, because a path leads through every item of a list.
     fn values_at(&self, path: &[String]) -> Vec<ExprValue<'a>> {
         let mut found = Vec::new();
-        let Some((_, values)) = self.names.iter().rfind(|(name, _)| Some(name) == path.first()) else {
+        let Some((_, values)) = self.bindings.iter().rfind(|(name, _)| Some(name) == path.first()) else {
             self.object.into_iter().for_each(|object| collect_values_at_path(object, path, &mut found));
             return found;
         };
@@ -81,22 +82,22 @@ impl<'a> ExprVariables<'a> {
     }
 }
 
-/// Adds the values at `path` below `at`. A key may contain dots. In a list, a step selects an item by its index or its
+/// Adds the values at `path` below `yaml`. A key may contain dots. In a list, a step selects an item by its index or its
 /// `name`, or else applies to every item. In a text, the rest of the path is the key of a `key: value` line.
-fn collect_values_at_path<'a>(at: YamlRef<'a>, path: &[String], found: &mut Vec<ExprValue<'a>>) {
-    let Some(step) = path.first() else { return found.push(ExprValue::Node(at)) };
-    match &at.node.value {
+fn collect_values_at_path<'a>(yaml: YamlRef<'a>, path: &[String], found: &mut Vec<ExprValue<'a>>) {
+    let Some(step) = path.first() else { return found.push(ExprValue::Node(yaml)) };
+    match &yaml.node.value {
         YamlValue::Map(_) => {
-            let child = |steps: usize| Some((at.field(&path[..steps].join("."))?, &path[steps..]));
+            let child = |steps: usize| Some((yaml.field(&path[..steps].join("."))?, &path[steps..]));
             if let Some((child, rest)) = (1..=path.len()).rev().find_map(child) {
                 collect_values_at_path(child, rest, found);
             }
         }
         YamlValue::List(_) => {
-            let by_index = step.parse().ok().and_then(|index| at.list_items().nth(index));
-            match by_index.or_else(|| at.list_items().find(|item| item.text_at("name") == Some(step))) {
+            let by_index = step.parse().ok().and_then(|index| yaml.list_items().nth(index));
+            match by_index.or_else(|| yaml.list_items().find(|item| item.text_at("name") == Some(step))) {
                 Some(item) => collect_values_at_path(item, &path[1..], found),
-                None => at.list_items().for_each(|item| collect_values_at_path(item, path, found)),
+                None => yaml.list_items().for_each(|item| collect_values_at_path(item, path, found)),
             }
         }
         YamlValue::Scalar { text, .. } => {
@@ -104,7 +105,7 @@ fn collect_values_at_path<'a>(at: YamlRef<'a>, path: &[String], found: &mut Vec<
             let mut settings = text.lines().filter_map(|line| line.split_once([':', '=']));
             let value = settings.find(|(name, _)| name.trim() == key).map(|(_, value)| value.trim());
             let text = value.map(|value| value.trim_matches(['"', '\'']).to_owned()).filter(|text| !text.is_empty());
-            found.extend(text.map(|text| ExprValue::Text { text, source: Some(at.location()) }));
+            found.extend(text.map(|text| ExprValue::Text { text, source: Some(yaml.location()) }));
         }
     }
 }
@@ -122,11 +123,12 @@ impl Operand {
     fn parse(words: &[&str], variables: &[&str]) -> Result<Operand, String> {
         let path = |word: &&str| {
             let steps: Vec<String> = word.split('.').map(str::to_owned).collect();
-            match variables.iter().chain(&OBJECT_FIELDS).any(|name| *name == steps[0]) {
+            match variables.iter().chain(&OBJECT_TOP_LEVEL_FIELDS).any(|name| *name == steps[0]) {
                 true => Ok(steps),
-                false => {
-                    Err(format!("`{word}` must start with one of {}", [&OBJECT_FIELDS, variables].concat().join(", ")))
-                }
+                false => Err(format!(
+                    "`{word}` must start with one of {}",
+                    [&OBJECT_TOP_LEVEL_FIELDS, variables].concat().join(", ")
+                )),
             }
         };
         match words {
@@ -162,19 +164,19 @@ impl Operand {
 #[derive(Clone, Copy, Debug)]
 enum BinaryOperator {
     Equals,
-    Exceeds,
+    GreaterThan,
     Contains,
     Plus,
 }
 
-const OPERATORS: [(&str, BinaryOperator); 4] = [
+const BINARY_OPERATOR_BY_KEYWORD: [(&str, BinaryOperator); 4] = [
     ("==", BinaryOperator::Equals),
-    (">", BinaryOperator::Exceeds),
+    (">", BinaryOperator::GreaterThan),
     ("contains", BinaryOperator::Contains),
     ("+", BinaryOperator::Plus),
 ];
 
-/// A parsed expression.
+/// A parsed `$(...)` expression of a product profile: `[not] VALUE [OPERATOR VALUE]`.
 #[derive(Clone, Debug)]
 pub(super) struct Expression {
     is_negated: bool,
@@ -205,7 +207,8 @@ impl Expression {
             let terms = |words: &[&str]| -> Result<Vec<Operand>, String> {
                 words.split(|word| *word == "|").map(|term| Operand::parse(term, variables)).collect()
             };
-            let operator = |at: usize| OPERATORS.iter().find(|(word, _)| *word == words[at]).map(|it| (at, it.1));
+            let operator =
+                |at: usize| BINARY_OPERATOR_BY_KEYWORD.iter().find(|(word, _)| *word == words[at]).map(|it| (at, it.1));
             let (left, operation) = match (0..words.len()).find_map(operator) {
                 Some((at, operator)) => (terms(&words[..at])?, Some((operator, terms(&words[at + 1..])?))),
                 None => (terms(words)?, None),
@@ -232,7 +235,7 @@ impl Expression {
                 let truth = |holds: bool| Some(computed(holds.to_string()));
                 match operator {
                     BinaryOperator::Equals => truth(text.is_some() && left.iter().any(|value| value.text() == text)),
-                    BinaryOperator::Exceeds => truth(numbers.is_some_and(|(left, right)| left > right)),
+                    BinaryOperator::GreaterThan => truth(numbers.is_some_and(|(left, right)| left > right)),
                     BinaryOperator::Contains => {
                         truth(text.is_some_and(|part| left.iter().any(|value| value.contains(part))))
                     }
@@ -263,11 +266,11 @@ enum TemplatePart {
 
 /// A text that may contain expressions, each written as `$(...)`.
 #[derive(Clone, Debug)]
-pub(super) struct Template(Vec<TemplatePart>);
+pub(super) struct ExpressionTemplate(Vec<TemplatePart>);
 
-impl Template {
+impl ExpressionTemplate {
     /// Parses a text whose expressions may use `variables`. The error says what is wrong with it.
-    pub(super) fn parse(text: &str, variables: &[&str]) -> Result<Template, String> {
+    pub(super) fn parse(text: &str, variables: &[&str]) -> Result<ExpressionTemplate, String> {
         let (mut pieces, mut rest) = (Vec::new(), text);
         while let Some((before, after)) = rest.split_once("$(") {
             let is_unquoted = |at: &usize| after[..*at].matches('\'').count() % 2 == 0;
@@ -278,10 +281,11 @@ impl Template {
             rest = &after[end + 1..];
         }
         pieces.extend((!rest.is_empty()).then(|| TemplatePart::Text(rest.to_owned())));
-        Ok(Template(pieces))
+        Ok(ExpressionTemplate(pieces))
     }
 
-    /// The value of a template that is one expression, or else its text. `None` if an expression has no value.
+    /// Returns the expression's value if the template is a single expression, or else the interpolated text. `None` if
+    /// an expression has no value.
     pub(super) fn evaluate<'a>(&self, scope: &ExprVariables<'a>) -> Option<ExprValue<'a>> {
         if let [TemplatePart::Expression(only)] = self.0.as_slice() {
             return only.evaluate(scope);

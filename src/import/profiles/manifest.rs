@@ -1,26 +1,26 @@
 //! The `manifest` of a `[[creates]]` table: YAML documents whose values may be expressions.
 
-use super::expression::{ExprValue, ExprVariables, Expression, Template};
+use super::expression::{ExprValue, ExprVariables, Expression, ExpressionTemplate};
 use crate::import::parse::{self, ParseFailure};
 use crate::import::tree::{Location, YamlNode, YamlRef, YamlValue};
 
-/// The key of a mapping that holds the conditions under which the mapping exists.
-const CONDITION_KEY: &str = "$if";
+/// The key in a templated YAML mapping that lists the conditions under which the mapping is generated.
+const TEMPLATE_CONDITION_KEY: &str = "$if";
 
-/// A YAML value with expressions.
+/// A YAML value whose scalars may contain `$(...)` expressions.
 #[derive(Clone, Debug)]
 pub(super) enum YamlTemplate {
-    Scalar(Template),
+    Scalar(ExpressionTemplate),
     List(Vec<YamlTemplate>),
     Map { conditions: Vec<Expression>, entries: Vec<(Box<str>, YamlTemplate)> },
 }
 
-/// A mistake in a manifest.
+/// An error in a manifest template of a product profile.
 #[derive(Debug)]
 pub(super) struct ManifestError {
     /// The line within the manifest, starting at 1.
     pub(super) line: u32,
-    pub(super) text: String,
+    pub(super) message: String,
 }
 
 /// Parses the documents of a manifest whose expressions may use `variables`, and adds its mistakes to `errors`.
@@ -33,18 +33,20 @@ pub(super) fn parse_manifest_template(
     let documents =
         parse::parse_manifest_file("manifest", text).map(|parsed| parsed.documents).unwrap_or_else(|failure| {
             errors.push(match failure {
-                ParseFailure::Invalid(message) => ManifestError { line: line_of(&message.place), text: message.text },
-                ParseFailure::Template { place } => ManifestError {
+                ParseFailure::Invalid(message) => {
+                    ManifestError { line: line_of(&message.place), message: message.text }
+                }
+                ParseFailure::UnrenderedTemplate { location: place } => ManifestError {
                     line: line_of(&place),
-                    text: "write an expression as `$(...)`, not `{{ ... }}`".to_owned(),
+                    message: "write an expression as `$(...)`, not `{{ ... }}`".to_owned(),
                 },
             });
             Vec::new()
         });
     let parse = |node: &YamlNode| {
-        let at = YamlRef { file: 0, node };
+        let at = YamlRef { file_index: 0, node };
         if let Some(field) = ["apiVersion", "kind", "metadata.name"].into_iter().find(|it| at.text_at(it).is_none()) {
-            errors.push(ManifestError { line: node.line, text: format!("this object has no `{field}`") });
+            errors.push(ManifestError { line: node.line, message: format!("this object has no `{field}`") });
         }
         YamlTemplate::parse(at, variables, errors)
     };
@@ -52,27 +54,28 @@ pub(super) fn parse_manifest_template(
 }
 
 impl YamlTemplate {
-    fn parse(at: YamlRef<'_>, variables: &[&str], errors: &mut Vec<ManifestError>) -> YamlTemplate {
-        match &at.node.value {
+    fn parse(yaml: YamlRef<'_>, variables: &[&str], errors: &mut Vec<ManifestError>) -> YamlTemplate {
+        match &yaml.node.value {
             YamlValue::Scalar { text, .. } => {
-                Template::parse(text, variables).map(YamlTemplate::Scalar).unwrap_or_else(|text| {
-                    errors.push(ManifestError { line: at.node.line, text });
+                ExpressionTemplate::parse(text, variables).map(YamlTemplate::Scalar).unwrap_or_else(|text| {
+                    errors.push(ManifestError { line: yaml.node.line, message: text });
                     YamlTemplate::List(Vec::new())
                 })
             }
             YamlValue::List(_) => {
-                YamlTemplate::List(at.list_items().map(|it| YamlTemplate::parse(it, variables, errors)).collect())
+                YamlTemplate::List(yaml.list_items().map(|it| YamlTemplate::parse(it, variables, errors)).collect())
             }
             YamlValue::Map(_) => {
                 let mut conditions = Vec::new();
-                let listed = at.field(CONDITION_KEY).into_iter().flat_map(|all| all.list_items().chain([all]));
+                let listed =
+                    yaml.field(TEMPLATE_CONDITION_KEY).into_iter().flat_map(|all| all.list_items().chain([all]));
                 for (condition, text) in listed.filter_map(|condition| Some((condition, condition.text()?))) {
                     match Expression::parse(text, variables) {
                         Ok(expression) => conditions.push(expression),
-                        Err(text) => errors.push(ManifestError { line: condition.node.line, text }),
+                        Err(text) => errors.push(ManifestError { line: condition.node.line, message: text }),
                     }
                 }
-                let entries = at.map_entries().filter(|(key, _)| *key != CONDITION_KEY);
+                let entries = yaml.map_entries().filter(|(key, _)| *key != TEMPLATE_CONDITION_KEY);
                 let entries = entries.map(|(key, value)| (key.into(), YamlTemplate::parse(value, variables, errors)));
                 YamlTemplate::Map { conditions, entries: entries.collect() }
             }
@@ -84,7 +87,7 @@ impl YamlTemplate {
     pub(super) fn instantiate(&self, scope: &ExprVariables<'_>, origin: Location) -> Option<YamlNode> {
         let value = match self {
             YamlTemplate::Scalar(template) => match template.evaluate(scope)? {
-                ExprValue::Node(at) if at.file == origin.file => return Some(at.node.clone()),
+                ExprValue::Node(at) if at.file_index == origin.file => return Some(at.node.clone()),
                 ExprValue::Node(at) => return Some(copy_with_line_number(at.node, origin.line)),
                 ExprValue::Text { text, .. } => YamlValue::Scalar { text: text.into(), quoted: false },
             },
@@ -106,7 +109,7 @@ impl YamlTemplate {
     }
 }
 
-/// A copy of a value from another file, with all of it on `line`.
+/// Copies a YAML tree, setting the line number of every node to `line`.
 fn copy_with_line_number(node: &YamlNode, line: u32) -> YamlNode {
     let value = match &node.value {
         YamlValue::Scalar { .. } => node.value.clone(),

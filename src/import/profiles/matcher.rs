@@ -6,7 +6,8 @@ use crate::import::apps::App;
 use crate::import::pattern::Pattern;
 use crate::import::tree::YamlRef;
 
-/// Conditions that a workload must all meet. An empty list of patterns is no condition.
+/// Conditions on a workload's kind, name, images and labels, all of which must hold. An empty pattern list matches
+/// anything.
 #[derive(Clone, Debug)]
 pub(super) struct WorkloadMatcher {
     /// The workload's kind. For pods whose owner is not in the input, this is the owner's kind.
@@ -41,7 +42,7 @@ impl WorkloadMatcher {
 
     pub(super) fn matches(&self, app: &App<'_>) -> bool {
         let allows = |patterns: &[Pattern], text| patterns.is_empty() || patterns.iter().any(|it| it.fits(text));
-        allows(&self.kinds, app.object.word)
+        allows(&self.kinds, app.object.kind_name)
             && allows(&self.names, app.object.name)
             && (self.images.is_empty() || app.containers().any(|container| image_matches_any(container, &self.images)))
             && self.labels.as_ref().is_none_or(|wanted| wanted.matches_labels(&app.labels))
@@ -77,16 +78,16 @@ impl LabelPatterns {
     }
 
     pub(super) fn matches_labels(&self, labels: &[(&str, &str)]) -> bool {
-        self.0.rules.iter().all(|rule| {
+        self.0.requirements.iter().all(|rule| {
             let is_among = |patterns: &[String]| {
                 let value = labels.iter().find(|(key, _)| *key == rule.key).map(|(_, value)| *value);
                 value.is_some_and(|value| patterns.iter().any(|pattern| Pattern::new(pattern).fits(value)))
             };
-            match &rule.test {
+            match &rule.operator {
                 Operator::In(patterns) => is_among(patterns),
                 Operator::NotIn(patterns) => !is_among(patterns),
-                Operator::Exists | Operator::Missing | Operator::Above(_) | Operator::Below(_) => {
-                    Selector { rules: vec![rule.clone()] }.fits(labels)
+                Operator::Exists | Operator::DoesNotExist | Operator::GreaterThan(_) | Operator::LessThan(_) => {
+                    Selector { requirements: vec![rule.clone()] }.fits(labels)
                 }
             }
         })

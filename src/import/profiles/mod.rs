@@ -39,7 +39,7 @@ macro_rules! embedded {
 
 /// The file name and text of each shipped profile. If several profiles describe the same aspect of a workload, the
 /// first one applies.
-const SHIPPED_FILES: &[(&str, &str)] = embedded! {
+const BUILT_IN_PROFILE_FILES: &[(&str, &str)] = embedded! {
     "cloudnative-pg.toml",
     "strimzi-kafka.toml",
     "strimzi-drain-cleaner.toml",
@@ -64,22 +64,23 @@ const SHIPPED_FILES: &[(&str, &str)] = embedded! {
 };
 
 /// The shipped profiles. A test ensures that none is dropped here for being invalid.
-static SHIPPED: LazyLock<Vec<Profile>> =
-    LazyLock::new(|| SHIPPED_FILES.iter().filter_map(|(name, text)| parse_profile_text(name, text).ok()).collect());
+static BUILT_IN_PROFILES: LazyLock<Vec<Profile>> = LazyLock::new(|| {
+    BUILT_IN_PROFILE_FILES.iter().filter_map(|(name, text)| parse_profile_text(name, text).ok()).collect()
+});
 
 /// The contents of a valid profile file.
 #[derive(Clone, Debug)]
 pub(super) struct Profile {
-    /// The file's path as the user wrote it, or the name of a shipped file.
+    /// The profile file's path as the user wrote it, or the file name of a built-in profile.
     file: String,
     /// The identifier, such as `cloudnative-pg`. A user's profile replaces the shipped one with the same name.
     pub(super) name: String,
     /// The product's name in messages, such as `CloudNativePG`.
-    pub(super) product: String,
-    /// Further custom kinds that the profile reads, and for which no operator runs pods.
-    reads: Vec<ObjectQuery>,
-    creates: Vec<OperatorCreationRule>,
-    workloads: Vec<WorkloadRule>,
+    pub(super) product_name: String,
+    /// Additional custom resource kinds that the product profile reads, and for which no operator runs pods.
+    extra_resource_queries: Vec<ObjectQuery>,
+    creation_rules: Vec<OperatorCreationRule>,
+    workload_rules: Vec<WorkloadRule>,
     network: network::L2AndGatewaySettings,
 }
 
@@ -87,7 +88,7 @@ pub(super) struct Profile {
 /// them.
 #[derive(Clone, Debug)]
 pub(super) struct WorkloadRule {
-    /// The rule applies to a workload that any of these matches.
+    /// The rule applies to a workload that satisfies any of these matchers.
     matchers: Vec<WorkloadMatcher>,
     operator: Option<OperatorRule>,
     network: network::NetworkRule,
@@ -96,14 +97,14 @@ pub(super) struct WorkloadRule {
 /// The shipped profiles and those that the user added.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Profiles {
-    added: Vec<Profile>,
+    user_profiles: Vec<Profile>,
 }
 
 impl Profiles {
     /// Iterates over the user's profiles, and then over the shipped ones that they do not replace.
     fn iter(&self) -> impl Iterator<Item = &Profile> {
-        let is_replaced = |shipped: &Profile| self.added.iter().any(|added| added.name == shipped.name);
-        self.added.iter().chain(SHIPPED.iter().filter(move |shipped| !is_replaced(shipped)))
+        let is_replaced = |shipped: &Profile| self.user_profiles.iter().any(|added| added.name == shipped.name);
+        self.user_profiles.iter().chain(BUILT_IN_PROFILES.iter().filter(move |shipped| !is_replaced(shipped)))
     }
 
     /// Iterates over the rules that match a workload, in order of precedence. Callers use the first rule that has the
@@ -112,17 +113,21 @@ impl Profiles {
         &'p self,
         app: &App<'_>,
     ) -> impl Iterator<Item = (&'p Profile, &'p WorkloadRule)> {
-        let rules = self.iter().flat_map(|profile| profile.workloads.iter().map(move |rule| (profile, rule)));
+        let rules = self.iter().flat_map(|profile| profile.workload_rules.iter().map(move |rule| (profile, rule)));
         rules.filter(|(_, rule)| rule.matchers.iter().any(|matcher| matcher.matches(app)))
     }
 
     /// Returns a warning for each of the user's profiles that applies to no workload.
     pub(super) fn unused_profile_warnings(&self, apps: &[App<'_>]) -> Vec<Message> {
         let is_used = |profile: &Profile| {
-            let matchers = || profile.workloads.iter().flat_map(|rule| &rule.matchers);
+            let matchers = || profile.workload_rules.iter().flat_map(|rule| &rule.matchers);
             let is_created = |app: &App<'_>| {
                 let owner = app.object.owner_kind_and_name().map(|(kind, _)| kind);
-                profile.creates.iter().flat_map(|rule| &rule.from).any(|query| Some(&*query.kind) == owner)
+                profile
+                    .creation_rules
+                    .iter()
+                    .flat_map(|rule| &rule.owner_queries)
+                    .any(|query| Some(&*query.kind) == owner)
             };
             !profile.network.is_empty()
                 || apps.iter().any(|app| is_created(app) || matchers().any(|matcher| matcher.matches(app)))
@@ -132,16 +137,16 @@ impl Profiles {
             Message::warning(code::UNUSED_PROFILE, &profile.file, text)
                 .with_help("compare its `match` tables with the kinds, images and labels in the manifests")
         };
-        self.added.iter().filter(|profile| !is_used(profile)).map(warning).collect()
+        self.user_profiles.iter().filter(|profile| !is_used(profile)).map(warning).collect()
     }
 
     fn add(&mut self, profile: Profile) -> Result<(), Unusable> {
-        if let Some(first) = self.added.iter().find(|added| added.name == profile.name) {
+        if let Some(first) = self.user_profiles.iter().find(|added| added.name == profile.name) {
             let text = format!("{} already defines a profile named `{}`", first.file, profile.name);
             let error = Message::error(crate::config::code::DUPLICATE, profile.file, text);
             return Err(Unusable { messages: vec![error.with_help("rename one of the profiles, or pass only one")] });
         }
-        self.added.push(profile);
+        self.user_profiles.push(profile);
         Ok(())
     }
 }

@@ -32,9 +32,9 @@ pub(in crate::import) enum RouterPreset {
 pub(in crate::import) enum NetworkRole {
     /// A DNS cache on each node, which reaches cluster DNS over TCP.
     DnsCache,
-    /// Announces the addresses of its profile's `[l2]`.
-    Speaker,
-    /// Creates the proxies of its profile's Gateways.
+    /// Announces LoadBalancer Service addresses on the local network, like a MetalLB speaker.
+    L2Speaker,
+    /// A Gateway API controller, which creates the proxies of Gateways.
     GatewayController,
 }
 
@@ -43,15 +43,16 @@ pub(in crate::import) enum NetworkRole {
 pub(in crate::import) struct GracefulShutdownRule {
     /// Whether the product waits in its preStop hook. Otherwise it waits after SIGTERM.
     pub(in crate::import) is_in_pre_stop: bool,
-    /// The word that precedes the duration in the pods' arguments, environment, annotations or mounted ConfigMaps.
-    pub(in crate::import) setting: Option<String>,
-    pub(in crate::import) default: Span,
+    /// The name of the setting that holds the shutdown duration in the pods' arguments, environment, annotations or
+    /// mounted ConfigMaps.
+    pub(in crate::import) duration_setting_name: Option<String>,
+    pub(in crate::import) default_duration: Span,
     /// The duration to assume if none of the pods' ConfigMaps is in the input.
-    pub(in crate::import) assumed: Option<Span>,
-    /// The HTTP path that fails during the wait.
-    pub(in crate::import) failing_probe: Option<String>,
-    /// Whether the product announces the close of each connection before it exits.
-    pub(in crate::import) drains: bool,
+    pub(in crate::import) duration_without_config_map: Option<Span>,
+    /// The HTTP probe path that fails while the product delays its shutdown.
+    pub(in crate::import) failing_probe_path: Option<String>,
+    /// Whether the product drains connections, telling each client that its connection is closing, before it exits.
+    pub(in crate::import) drains_connections: bool,
 }
 
 /// A key of a ConfigMap, and its values that turn a feature on.
@@ -59,10 +60,10 @@ pub(in crate::import) struct GracefulShutdownRule {
 pub(in crate::import) struct ConfigMapFeatureFlag {
     pub(in crate::import) config_map: String,
     pub(in crate::import) key: String,
-    pub(in crate::import) values: Vec<Pattern>,
+    pub(in crate::import) enabling_values: Vec<Pattern>,
 }
 
-/// The networking tables at the top level of a profile.
+/// The `[l2]` (layer 2 announcement) and `[[gateway]]` tables of a product profile.
 #[derive(Clone, Debug, Default)]
 pub(in crate::import) struct L2AndGatewaySettings {
     pub(in crate::import) l2: Option<L2Announcer>,
@@ -74,23 +75,24 @@ pub(in crate::import) struct L2AndGatewaySettings {
 pub(in crate::import) struct L2Announcer {
     /// The scenario's `l2_announcement` preset.
     pub(in crate::import) preset: String,
-    /// The kind of the objects that turn announcements on.
+    /// The kind of the policy objects that enable layer 2 announcements.
     pub(in crate::import) policy_kind: String,
-    /// The path of a field that must be true.
-    pub(in crate::import) enabled_by: Option<String>,
-    /// The paths of one label selector, or of a list of them.
-    pub(in crate::import) service_selector: Option<String>,
-    pub(in crate::import) node_selector: Option<String>,
-    /// The path of a list of address pools, and the Service annotations that ask for one pool.
-    pub(in crate::import) pools: Option<String>,
+    /// The field path, in an announcement policy, of a flag that must be true for the policy to apply.
+    pub(in crate::import) enabled_field_path: Option<String>,
+    /// The field path, in an announcement policy, of the label selector (or list of selectors) that chooses Services.
+    pub(in crate::import) service_selector_path: Option<String>,
+    pub(in crate::import) node_selector_path: Option<String>,
+    /// The field path, in an announcement policy, of the list of IP address pools that the policy covers.
+    pub(in crate::import) address_pools_path: Option<String>,
     pub(in crate::import) pool_annotations: Vec<String>,
-    /// Text that turns announcements on in a ConfigMap of the speaker's namespace.
-    pub(in crate::import) config_text: Option<String>,
-    /// The values of `loadBalancerClass` that the product serves, besides none.
-    pub(in crate::import) classes: Vec<Pattern>,
+    /// Text that enables layer 2 announcements if a ConfigMap in the namespace of the announcing pods contains it.
+    pub(in crate::import) enabling_config_text: Option<String>,
+    /// The `loadBalancerClass` values that the product serves, in addition to Services that set no class.
+    pub(in crate::import) load_balancer_classes: Vec<Pattern>,
     pub(in crate::import) lease: Option<LeaseSettings>,
-    /// For each boolean key of `l2_announcement`, the first version of the speaker for which it is true.
-    pub(in crate::import) since: Vec<(String, Version)>,
+    /// For each boolean key of `l2_announcement`, the first version of the announcing product for which the key is
+    /// true.
+    pub(in crate::import) feature_min_versions: Vec<(String, Version)>,
 }
 
 /// The keys of a ConfigMap that set the timing of a leader election, and their defaults.
@@ -105,40 +107,42 @@ pub(in crate::import) struct LeaseSettings {
 #[derive(Clone, Debug)]
 pub(in crate::import) struct GatewayController {
     /// Patterns for a GatewayClass's `controllerName`.
-    pub(in crate::import) controllers: Vec<Pattern>,
-    /// Patterns for the names of the classes that the product installs itself, which the input therefore often lacks.
-    pub(in crate::import) classes: Vec<Pattern>,
+    pub(in crate::import) controller_names: Vec<Pattern>,
+    /// Name patterns of the GatewayClasses that the product installs itself, and that the input therefore often lacks.
+    pub(in crate::import) gateway_classes: Vec<Pattern>,
     pub(in crate::import) data_plane: DataPlane,
-    /// The objects that the controller creates for a Gateway, with placeholders in their scalars.
+    /// Templates of the objects that the Gateway controller creates for each Gateway, with placeholders in their
+    /// scalars.
     pub(in crate::import) manifests: Vec<YamlNode>,
-    /// The controller's namespace if the input does not show it.
-    pub(in crate::import) namespace: String,
-    /// Pairs of a source and a target field, each as `Kind.path`.
-    pub(in crate::import) parameters: Vec<(String, String)>,
+    /// The namespace to assume for the Gateway controller if the input does not show it.
+    pub(in crate::import) default_namespace: String,
+    /// Pairs of a field in a Gateway's parameter object and the generated object's field that it sets, each as
+    /// `Kind.path`.
+    pub(in crate::import) parameter_mappings: Vec<(String, String)>,
     /// Source fields that change the data plane in a way that `parameters` cannot express.
-    pub(in crate::import) unsupported: Vec<String>,
+    pub(in crate::import) unsupported_fields: Vec<String>,
     /// Whether a Gateway's parameters add to those of its class. Otherwise they replace them.
     pub(in crate::import) merges_parameters: bool,
     /// The key of the label that marks a ConfigMap as the defaults of a GatewayClass. Its value is the class's name.
     pub(in crate::import) class_defaults_label: Option<String>,
 }
 
-/// What forwards a Gateway's requests.
+/// The kind of proxy or load balancer that forwards a Gateway's requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::import) enum DataPlane {
-    /// A Deployment of proxies for each Gateway.
+    /// The controller creates a Deployment of proxies for each Gateway.
     Deployment,
-    /// Any node, through the Gateway's Service.
-    Nodes,
-    GoogleHttp,
+    /// Every node accepts the Gateway's connections, through the Gateway's Service.
+    AnyNode,
+    GoogleHttpLoadBalancer,
     Alb,
     Nlb,
-    /// A load balancer outside the cluster for which there is no preset.
+    /// A load balancer outside the cluster that has no built-in model.
     External,
 }
 
 /// The boolean keys of a scenario's `l2_announcement`.
-const ANNOUNCEMENT_FLAGS: [&str; 3] = ["follows_endpoints", "waits_for_network", "honors_exclude_label"];
+const L2_ANNOUNCEMENT_BOOLEAN_KEYS: [&str; 3] = ["follows_endpoints", "waits_for_network", "honors_exclude_label"];
 
 fn optional_text(reader: &mut Reader<'_>, key: &'static str) -> Option<String> {
     reader.optional(key).string().map(str::to_owned)
@@ -164,20 +168,20 @@ impl NetworkRule {
     pub(super) fn parse(reader: &mut Reader<'_>) -> NetworkRule {
         let shutdown = |reader: &mut Reader<'_>| GracefulShutdownRule {
             is_in_pre_stop: reader.optional("phase").choice(&[("lameduck", false), ("pre-stop", true)]) == Some(true),
-            setting: optional_text(reader, "setting"),
-            default: reader.optional("default").span().unwrap_or_default(),
-            assumed: reader.optional("assumed").span(),
-            failing_probe: optional_text(reader, "failing_probe"),
-            drains: reader.optional("drains").bool().unwrap_or(false),
+            duration_setting_name: optional_text(reader, "setting"),
+            default_duration: reader.optional("default").span().unwrap_or_default(),
+            duration_without_config_map: reader.optional("assumed").span(),
+            failing_probe_path: optional_text(reader, "failing_probe"),
+            drains_connections: reader.optional("drains").bool().unwrap_or(false),
         };
         let switch = |reader: &mut Reader<'_>| ConfigMapFeatureFlag {
             config_map: required_text(reader, "config_map"),
             key: required_text(reader, "key"),
-            values: parse_glob_patterns(&reader.required("values")),
+            enabling_values: parse_glob_patterns(&reader.required("values")),
         };
         let roles = [
             ("dns-cache", NetworkRole::DnsCache),
-            ("speaker", NetworkRole::Speaker),
+            ("speaker", NetworkRole::L2Speaker),
             ("gateway-controller", NetworkRole::GatewayController),
         ];
         NetworkRule {
@@ -213,21 +217,21 @@ impl L2Announcer {
         };
         let since = |reader: &mut Reader<'_>| {
             let version = |key: &'static str| Some((key.to_owned(), reader.optional(key).version()?));
-            ANNOUNCEMENT_FLAGS.into_iter().filter_map(version).collect()
+            L2_ANNOUNCEMENT_BOOLEAN_KEYS.into_iter().filter_map(version).collect()
         };
         let preset = reader.required("preset").choice(&[("metallb", "metallb"), ("cilium", "cilium")]);
         L2Announcer {
             preset: preset.unwrap_or_default().to_owned(),
             policy_kind: required_text(reader, "policy_kind"),
-            enabled_by: optional_text(reader, "enabled_by"),
-            service_selector: optional_text(reader, "service_selector"),
-            node_selector: optional_text(reader, "node_selector"),
-            pools: optional_text(reader, "pools"),
+            enabled_field_path: optional_text(reader, "enabled_by"),
+            service_selector_path: optional_text(reader, "service_selector"),
+            node_selector_path: optional_text(reader, "node_selector"),
+            address_pools_path: optional_text(reader, "pools"),
             pool_annotations: string_list(&reader.optional("pool_annotations")),
-            config_text: optional_text(reader, "config_text"),
-            classes: parse_glob_patterns(&reader.optional("classes")),
+            enabling_config_text: optional_text(reader, "config_text"),
+            load_balancer_classes: parse_glob_patterns(&reader.optional("classes")),
             lease: parse_table(&reader.optional("lease"), lease),
-            since: parse_table(&reader.optional("since"), since).unwrap_or_default(),
+            feature_min_versions: parse_table(&reader.optional("since"), since).unwrap_or_default(),
         }
     }
 }
@@ -236,14 +240,14 @@ impl GatewayController {
     fn parse(mut reader: Reader<'_>) -> GatewayController {
         let data_planes = [
             ("deployment", DataPlane::Deployment),
-            ("nodes", DataPlane::Nodes),
-            ("google-http", DataPlane::GoogleHttp),
+            ("nodes", DataPlane::AnyNode),
+            ("google-http", DataPlane::GoogleHttpLoadBalancer),
             ("alb", DataPlane::Alb),
             ("nlb", DataPlane::Nlb),
             ("external", DataPlane::External),
         ];
         let data_plane = reader.required("data_plane").choice(&data_planes).unwrap_or(DataPlane::External);
-        let is_in_cluster = matches!(data_plane, DataPlane::Deployment | DataPlane::Nodes);
+        let is_in_cluster = matches!(data_plane, DataPlane::Deployment | DataPlane::AnyNode);
         let manifests =
             parse_manifests(&if is_in_cluster { reader.required("manifests") } else { reader.optional("manifests") });
         let parameter = |(source, item): (&crate::config::Key, Item<'_>)| {
@@ -255,12 +259,12 @@ impl GatewayController {
             Some((source.name.clone(), target.to_owned()))
         };
         let controller = GatewayController {
-            controllers: parse_glob_patterns(&reader.required("controllers")),
-            classes: parse_glob_patterns(&reader.optional("classes")),
+            controller_names: parse_glob_patterns(&reader.required("controllers")),
+            gateway_classes: parse_glob_patterns(&reader.optional("classes")),
             data_plane,
-            namespace: optional_text(&mut reader, "namespace").unwrap_or_default(),
-            parameters: reader.optional("parameters").entries().into_iter().filter_map(parameter).collect(),
-            unsupported: string_list(&reader.optional("unsupported")),
+            default_namespace: optional_text(&mut reader, "namespace").unwrap_or_default(),
+            parameter_mappings: reader.optional("parameters").entries().into_iter().filter_map(parameter).collect(),
+            unsupported_fields: string_list(&reader.optional("unsupported")),
             merges_parameters: reader.optional("merges_parameters").bool().unwrap_or(true),
             class_defaults_label: optional_text(&mut reader, "class_defaults_label"),
             manifests,
@@ -277,24 +281,24 @@ fn parse_manifests(item: &Item<'_>) -> Vec<YamlNode> {
         Some(Ok(parsed)) if parsed.documents.iter().all(is_object) => return parsed.documents,
         Some(Ok(_)) => "each document needs `apiVersion`, `kind` and `metadata`".to_owned(),
         Some(Err(ParseFailure::Invalid(error))) => error.text,
-        Some(Err(ParseFailure::Template { .. })) => "it contains a template action".to_owned(),
+        Some(Err(ParseFailure::UnrenderedTemplate { .. })) => "it contains a template action".to_owned(),
     };
     item.error(code::VALUE, format!("`{}` is not a list of Kubernetes manifests: {problem}", item.path()));
     Vec::new()
 }
 
 impl Profile {
-    /// Whether one of the profile's rules that `is_wanted` accepts matches the workload.
+    /// Whether the workload matches a rule of this profile whose network settings satisfy `is_wanted`.
     pub(in crate::import) fn has_network_rule_for(
         &self,
         app: &App<'_>,
         is_wanted: impl Fn(&NetworkRule) -> bool,
     ) -> bool {
         let matches = |matchers: &[WorkloadMatcher]| matchers.iter().any(|matcher| matcher.matches(app));
-        self.workloads.iter().any(|rule| is_wanted(&rule.network) && matches(&rule.matchers))
+        self.workload_rules.iter().any(|rule| is_wanted(&rule.network) && matches(&rule.matchers))
     }
 
-    /// The first workload to which the profile gives this role.
+    /// Returns the first workload to which the profile assigns the network role `role`, such as DNS cache.
     pub(in crate::import) fn find_workload_with_role<'r, 'a>(
         &self,
         apps: &'r [App<'a>],
@@ -305,13 +309,14 @@ impl Profile {
 }
 
 impl Profiles {
-    /// The value that `pick` takes from the first rule that has one and that matches the workload.
+    /// Returns the first setting that `pick` extracts from a network rule matching the workload, with the profile that
+    /// has the rule.
     pub(in crate::import) fn find_network_setting<'p, T>(
         &'p self,
         app: &App<'_>,
         pick: impl Fn(&'p NetworkRule) -> Option<T>,
     ) -> Option<(&'p Profile, T)> {
-        let rules = self.iter().flat_map(|profile| profile.workloads.iter().map(move |rule| (profile, rule)));
+        let rules = self.iter().flat_map(|profile| profile.workload_rules.iter().map(move |rule| (profile, rule)));
         let mut offered = rules.filter_map(|(profile, rule)| Some((profile, rule, pick(&rule.network)?)));
         let (profile, _, value) = offered.find(|(_, rule, _)| rule.matchers.iter().any(|it| it.matches(app)))?;
         Some((profile, value))

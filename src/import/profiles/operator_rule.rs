@@ -1,18 +1,18 @@
 //! The keys of a `[[workload]]` rule that describe a replicated application, its operator or an eviction webhook.
 
-use super::expression::{Expression, Template};
+use super::expression::{Expression, ExpressionTemplate};
 use super::matcher::{LabelPatterns, parse_glob_patterns};
 use super::query::{NamedQueries, ObjectQuery};
 use crate::config::printed::{printed_key, printed_value};
 use crate::config::{Entry, Item, Problem, Reader, Setting, Values, code};
 use crate::import::pattern::Pattern;
 use crate::import::tables::toml_string;
-use crate::world::spec::{EVICTION_KEYS, OPERATOR_KEYS, REPLICATION_KEYS};
+use crate::world::spec::{EVICTION_SETTINGS_SCHEMA, OPERATOR_SETTINGS_SCHEMA, REPLICATION_SETTINGS_SCHEMA};
 
-/// The names that every expression of a rule may use, besides its lookups.
-const RULE_NAMES: [&str; 4] = ["instance", "pod", "config", "classes"];
-/// The keys of a rule that have an effect only together with a `replication` or `evictions` table.
-const DEPENDENT_KEYS: [&str; 15] = [
+/// The variables that every expression in a profile's rule may use, in addition to those from its `lookup` table.
+const PREDEFINED_EXPRESSION_VARIABLES: [&str; 4] = ["instance", "pod", "config", "classes"];
+/// The keys of a profile's `[[workload]]` table that are valid only together with a `replication` or `evictions` table.
+const KEYS_NEEDING_REPLICATION_OR_EVICTIONS: [&str; 15] = [
     "group_by",
     "min_members",
     "members",
@@ -30,34 +30,37 @@ const DEPENDENT_KEYS: [&str; 15] = [
     "when",
 ];
 
-/// What a rule says about the workloads that it matches.
+/// The part of a product profile's `[[workload]]` table that describes replication, operator behaviour and eviction
+/// webhooks.
 #[derive(Clone, Debug)]
 pub(super) struct OperatorRule {
     /// Whether the workloads are a replicated application.
-    pub(super) replicates: bool,
-    /// The label whose value is the same for all workloads of one application. Without it, each is its own.
-    pub(super) group_by: Option<String>,
-    /// The rule does not apply to an application with fewer pods.
+    pub(super) is_replicated: bool,
+    /// The label that groups workloads into one application by its value. If `None`, each workload is a separate
+    /// application.
+    pub(super) group_by_label: Option<String>,
+    /// The minimum pod count that an application needs for the rule to apply.
     pub(super) min_members: u32,
-    /// Which of an application's workloads hold data. By default, all do.
+    /// Label patterns of the application's workloads that hold data. `None` means all of them.
     pub(super) members: Option<LabelPatterns>,
-    /// Which of an application's workloads vote. By default, the members do.
+    /// Label patterns of the workloads that vote in the application's quorum. Defaults to the workloads that hold data.
     pub(super) voters: Option<LabelPatterns>,
-    /// The labels that the leader's pod gets at run time; any one of them marks it.
+    /// The labels that the leader's pod gets at run time. A pod with any one of them is the leader.
     pub(super) leader_labels: Vec<RoleLabel>,
     pub(super) follower_labels: Vec<RoleLabel>,
     /// Whether the rule applies only if a Service selects the leader.
     pub(super) needs_leader_service: bool,
     /// The custom resource that configures the application.
-    pub(super) resource: Option<ObjectQuery>,
+    pub(super) custom_resource: Option<ObjectQuery>,
     pub(super) lookups: NamedQueries,
-    /// Patterns for the names of the PodDisruptionBudgets that `operator.pdb` stands for.
-    pub(super) pdbs: Vec<Template>,
-    pub(super) volumes: Option<StorageProvisioner>,
-    /// The pods whose evictions the workload's webhook acts on, if it is such a webhook.
-    pub(super) evictions_of: Option<LabelPatterns>,
-    /// The rule's own keys, followed by its `[[workload.when]]` tables. Later ones override earlier ones.
-    pub(super) cases: Vec<ConditionalSettings>,
+    /// Name patterns of the PodDisruptionBudgets that the operator manages, which the `operator.pdb` setting models.
+    pub(super) pdb_name_patterns: Vec<ExpressionTemplate>,
+    pub(super) storage_provisioner: Option<StorageProvisioner>,
+    /// If the workload is an eviction webhook, the label patterns of the pods whose evictions it handles.
+    pub(super) eviction_webhook_pods: Option<LabelPatterns>,
+    /// The rule's unconditional settings, followed by its conditional `[[workload.when]]` tables. Later entries
+    /// override earlier ones.
+    pub(super) conditional_settings: Vec<ConditionalSettings>,
 }
 
 /// A pod label that shows a member's role.
@@ -71,8 +74,8 @@ pub(super) struct RoleLabel {
 #[derive(Clone, Debug)]
 pub(super) struct StorageProvisioner {
     pub(super) provisioner: String,
-    /// The names of the StorageClasses that the system installs, for when they are not in the input.
-    pub(super) classes: Vec<Pattern>,
+    /// Name patterns of the StorageClasses that the storage system installs, used if the class is not in the input.
+    pub(super) storage_classes: Vec<Pattern>,
 }
 
 /// Scenario keys that apply if all conditions hold.
@@ -80,9 +83,10 @@ pub(super) struct StorageProvisioner {
 pub(super) struct ConditionalSettings {
     pub(super) conditions: Vec<Expression>,
     pub(super) assignments: Vec<KeyAssignment>,
-    /// Keys of `replication` whose values follow from the product's design, and so are not tested as assumptions.
-    pub(super) known: Vec<String>,
-    pub(super) gap: Option<UnsimulatedFeatureNote>,
+    /// Keys of `replication` whose values follow from the product's design, so they are not treated as uncertain
+    /// assumptions.
+    pub(super) certain_replication_keys: Vec<String>,
+    pub(super) unsimulated_feature: Option<UnsimulatedFeatureNote>,
 }
 
 /// A scenario key that a profile sets.
@@ -95,13 +99,14 @@ pub(super) struct KeyAssignment {
 
 #[derive(Clone, Debug)]
 pub(super) enum AssignedValue {
-    /// A valid value, as TOML.
+    /// A validated literal value, formatted as TOML.
     Literal(String),
-    /// A value for this setting of this table, which depends on the input.
-    Computed(&'static Entry, &'static Setting, Template),
+    /// A template that computes the setting's value from the input, with the table and setting definitions that
+    /// validate it.
+    Computed(&'static Entry, &'static Setting, ExpressionTemplate),
 }
 
-/// Something about the product that the simulation does not cover.
+/// A product feature that is not simulated, with the message and the suggested fix to report.
 #[derive(Clone, Debug)]
 pub(super) struct UnsimulatedFeatureNote {
     pub(super) field: String,
@@ -110,16 +115,21 @@ pub(super) struct UnsimulatedFeatureNote {
 }
 
 impl OperatorRule {
-    /// Reads this part of a `[[workload]]` table. `None` if it has neither `replication` nor `evictions`.
+    /// Parses the replication and operator settings of a `[[workload]]` table. `None` if it has neither `replication`
+    /// nor `evictions`.
     pub(super) fn parse(reader: &mut Reader<'_>) -> Option<OperatorRule> {
         let [replicates, evicts] = ["replication", "evictions"].map(|key| reader.optional(key).is_given());
         if !replicates && !evicts {
-            for item in DEPENDENT_KEYS.map(|key| reader.optional(key)).iter().filter(|item| item.is_given()) {
+            for item in KEYS_NEEDING_REPLICATION_OR_EVICTIONS
+                .map(|key| reader.optional(key))
+                .iter()
+                .filter(|item| item.is_given())
+            {
                 item.error(code::MISSING, format!("`{}` needs a `replication` or `evictions` table", item.path()));
             }
             return None;
         }
-        let mut names = RULE_NAMES.to_vec();
+        let mut names = PREDEFINED_EXPRESSION_VARIABLES.to_vec();
         let resource = ObjectQuery::parse(&reader.optional("resource"), &names);
         let lookups = NamedQueries::parse(&reader.optional("lookup"), &mut names);
         let mut evictions_of = None;
@@ -130,29 +140,33 @@ impl OperatorRule {
             reader.finish();
         }
         let rule = OperatorRule {
-            replicates,
-            group_by: reader.optional("group_by").string().map(str::to_owned),
+            is_replicated: replicates,
+            group_by_label: reader.optional("group_by").string().map(str::to_owned),
             min_members: reader.optional("min_members").u32(1..=u32::MAX).unwrap_or(1),
             members: LabelPatterns::parse(&reader.optional("members")),
             voters: LabelPatterns::parse(&reader.optional("voters")),
             leader_labels: parse_string_or_list(&reader.optional("leader_labels"), RoleLabel::parse),
             follower_labels: parse_string_or_list(&reader.optional("follower_labels"), RoleLabel::parse),
             needs_leader_service: reader.optional("needs_leader_service").bool().unwrap_or(false),
-            pdbs: parse_string_or_list(&reader.optional("pdbs"), |text| Template::parse(text, &names)),
-            volumes: reader.optional("volumes").table().map(StorageProvisioner::parse),
-            resource,
+            pdb_name_patterns: parse_string_or_list(&reader.optional("pdbs"), |text| {
+                ExpressionTemplate::parse(text, &names)
+            }),
+            storage_provisioner: reader.optional("volumes").table().map(StorageProvisioner::parse),
+            custom_resource: resource,
             lookups,
-            evictions_of,
-            cases,
+            eviction_webhook_pods: evictions_of,
+            conditional_settings: cases,
         };
-        rule.report_keys_missing_leader(reader);
+        rule.report_keys_that_require_a_leader(reader);
         Some(rule)
     }
 
-    /// Reports the keys that need a leader, if no case of the rule has one.
-    fn report_keys_missing_leader(&self, reader: &Reader<'_>) {
+    /// Reports an error if the rule uses settings that need a leader, such as `switchover`, but never sets `leader =
+    /// true`.
+    fn report_keys_that_require_a_leader(&self, reader: &Reader<'_>) {
         let sets = |key: &str, is_wanted: &dyn Fn(&str) -> bool| {
-            let mut all = self.cases.iter().flat_map(|case| &case.assignments).filter(|it| it.key == key);
+            let mut all =
+                self.conditional_settings.iter().flat_map(|case| &case.assignments).filter(|it| it.key == key);
             all.any(|it| if let AssignedValue::Literal(value) = &it.value { is_wanted(value) } else { true })
         };
         let needs_leader = !self.leader_labels.is_empty()
@@ -186,12 +200,13 @@ impl StorageProvisioner {
         let provisioner = reader.required("provisioner").string().unwrap_or_default().to_owned();
         let classes = parse_glob_patterns(&reader.optional("classes"));
         reader.finish();
-        StorageProvisioner { provisioner, classes }
+        StorageProvisioner { provisioner, storage_classes: classes }
     }
 }
 
 impl ConditionalSettings {
-    /// Reads the scenario keys of a rule or of one of its `when` tables. Only a rule has `evictions.of`.
+    /// Parses the scenario settings in a profile's `[[workload]]` table or in one of its conditional `when` tables.
+    /// `evictions_of` receives `evictions.of`, which a `when` table cannot have.
     fn parse(
         reader: &mut Reader<'_>,
         conditions: Vec<Expression>,
@@ -200,23 +215,23 @@ impl ConditionalSettings {
     ) -> ConditionalSettings {
         let mut assignments = Vec::new();
         if let Some(table) = reader.optional("replication").table() {
-            assignments.extend(parse_assignments(&REPLICATION_KEYS, table, variables));
+            assignments.extend(parse_assignments(&REPLICATION_SETTINGS_SCHEMA, table, variables));
         }
         if let Some(mut table) = reader.optional("operator").table() {
             for (key, field) in table.optional("fields").entries() {
                 let value = AssignedValue::Literal(toml_string(field.string().unwrap_or_default()));
                 assignments.push(KeyAssignment { key: format!("operator.fields.{}", printed_key(&key.name)), value });
             }
-            assignments.extend(parse_assignments(&OPERATOR_KEYS, table, variables));
+            assignments.extend(parse_assignments(&OPERATOR_SETTINGS_SCHEMA, table, variables));
         }
         if let Some(mut table) = reader.optional("evictions").table() {
             if let Some(of) = evictions_of {
                 *of = LabelPatterns::parse(&table.required("of"));
             }
-            assignments.extend(parse_assignments(&EVICTION_KEYS, table, variables));
+            assignments.extend(parse_assignments(&EVICTION_SETTINGS_SCHEMA, table, variables));
         }
         let known = parse_string_or_list(&reader.optional("known"), |key| {
-            let is_setting = REPLICATION_KEYS.settings.iter().any(|setting| setting.key == key);
+            let is_setting = REPLICATION_SETTINGS_SCHEMA.settings.iter().any(|setting| setting.key == key);
             is_setting.then(|| format!("replication.{key}")).ok_or_else(|| format!("`replication` has no key `{key}`"))
         });
         let gap = reader.optional("gap").table().map(|mut table| {
@@ -225,17 +240,18 @@ impl ConditionalSettings {
             let [field, message, fix] = texts.map(str::to_owned);
             UnsimulatedFeatureNote { field, message, fix }
         });
-        ConditionalSettings { conditions, assignments, known, gap }
+        ConditionalSettings { conditions, assignments, certain_replication_keys: known, unsimulated_feature: gap }
     }
 }
 
-/// Reads the settings of `entry` that a table has. A literal is validated now, and an expression once it has a value.
+/// Parses the settings that `entry` defines from the TOML `table`. Literals are validated now, and `$(...)` expressions
+/// when they are evaluated.
 fn parse_assignments(entry: &'static Entry, mut table: Reader<'_>, variables: &[&str]) -> Vec<KeyAssignment> {
     let (mut assignments, mut literals) = (Vec::new(), Vec::new());
     for setting in entry.settings {
         let item = table.optional(setting.key);
         let value = match item.is_string().then(|| item.string()).flatten().filter(|text| text.contains("$(")) {
-            Some(_) => parse_string_or_list(&item, |text| Template::parse(text, variables))
+            Some(_) => parse_string_or_list(&item, |text| ExpressionTemplate::parse(text, variables))
                 .pop()
                 .map(|template| AssignedValue::Computed(entry, setting, template)),
             None => {

@@ -8,7 +8,7 @@ use super::query::ObjectQuery;
 use super::{Profile, WorkloadRule};
 use crate::config::{Diagnostics, Reader, SourceId, Sources, parse};
 
-/// The version of the file format.
+/// The version of the product profile file format.
 const SCHEMA_VERSION: u32 = 1;
 
 /// Parses the source `id`. The result is meaningful only if no error was reported to `problems`.
@@ -18,7 +18,7 @@ pub(super) fn parse_profile(sources: &Sources, id: SourceId, problems: &Diagnost
     let _ = reader.optional("schema").u32(SCHEMA_VERSION..=SCHEMA_VERSION);
     let name = reader.required("name").name().unwrap_or_default();
     let product = reader.optional("product").string().unwrap_or(name);
-    // These two keys tell readers of the file what it was checked against.
+    // `version` and `sources` only document what the profile was checked against, so their values are discarded.
     let _ = (reader.optional("version").string(), reader.optional("sources").names());
     let reads = ObjectQuery::parse_all(&reader.optional("reads"));
     let creates: Vec<_> =
@@ -31,10 +31,10 @@ pub(super) fn parse_profile(sources: &Sources, id: SourceId, problems: &Diagnost
     Profile {
         file: sources.get(id).map(|source| source.name.clone()).unwrap_or_default(),
         name: name.to_owned(),
-        product: product.to_owned(),
-        reads,
-        creates,
-        workloads,
+        product_name: product.to_owned(),
+        extra_resource_queries: reads,
+        creation_rules: creates,
+        workload_rules: workloads,
         network,
     }
 }

@@ -19,45 +19,47 @@ use crate::import::objects::{Object, ObjectId};
 use crate::import::pattern::Pattern;
 use crate::import::tables::{Origin, ScenarioTable, toml_array, toml_string};
 use crate::import::tree::YamlRef;
-use crate::world::spec::REPLICATION_COUNT_MAX;
+use crate::world::spec::MAX_COPIES_OR_VOLUMES;
 
 /// The workloads that one rule describes as one installation of a product.
 struct ProductInstance<'p> {
     profile: &'p Profile,
     rule: &'p OperatorRule,
-    /// The value of the rule's `group_by` label, or else the workload's name.
+    /// The installation's name: the value of the label that groups its workloads (`group_by`), or else the workload's
+    /// name.
     instance: String,
-    /// The indexes of the workloads. The first stands for the installation.
-    workloads: Vec<usize>,
+    /// The indexes of the product's workloads. The first is the main workload.
+    workload_indices: Vec<usize>,
 }
 
-/// An installation with the scenario keys that its profile gives it.
+/// An installed product, such as a database cluster, with the scenario settings derived from its profile.
 struct ConfiguredProduct<'p> {
     installation: ProductInstance<'p>,
-    keys: ProductSettings,
+    settings: ProductSettings,
 }
 
-/// What the profiles say about the workloads of an import.
+/// The products, such as operators and databases, that the product profiles recognize among the imported workloads.
 #[derive(Default)]
 pub(in crate::import) struct DetectedProducts<'p, 'a> {
-    all: Vec<ConfiguredProduct<'p>>,
-    /// The workloads of each Service that selects pods by role.
-    pub(in crate::import) role_services: BTreeMap<ObjectId<'a>, BTreeSet<usize>>,
+    products: Vec<ConfiguredProduct<'p>>,
+    /// The indexes of the workloads behind each Service that selects pods by a leader or follower label.
+    pub(in crate::import) workloads_by_role_service: BTreeMap<ObjectId<'a>, BTreeSet<usize>>,
     /// The PodDisruptionBudgets that an operator changes during a drain, so that their present limits do not apply.
     operator_pdbs: BTreeSet<ObjectId<'a>>,
     pub(in crate::import) warnings: Vec<Message>,
 }
 
-/// The input that rules are applied to.
+/// The imported workloads and objects that the rules of product profiles are matched against.
 struct ProfileInput<'c, 'a> {
     apps: &'c [App<'a>],
     index: &'c ObjectIndex<'a>,
     services: ServicesByLabel<'a>,
-    place: &'c dyn Fn(YamlRef<'_>) -> String,
+    format_location: &'c dyn Fn(YamlRef<'_>) -> String,
 }
 
 impl Profiles {
-    /// Groups the workloads into installations, each by the first rule that describes it.
+    /// Groups the workloads into product installations. Each workload follows the first matching profile rule with
+    /// operator or replication settings.
     fn group_into_product_instances(&self, apps: &[App<'_>]) -> Vec<ProductInstance<'_>> {
         let mut all: Vec<ProductInstance<'_>> = Vec::new();
         let mut groups: BTreeMap<(&str, &str), Vec<usize>> = BTreeMap::new();
@@ -66,37 +68,42 @@ impl Profiles {
                 .rules_matching_workload(app)
                 .filter_map(|(profile, rule)| Some((profile, rule.operator.as_ref()?)));
             let Some((profile, rule)) = rules.next() else { continue };
-            let label = app.labels.iter().find(|(key, _)| Some(*key) == rule.group_by.as_deref());
+            let label = app.labels.iter().find(|(key, _)| Some(*key) == rule.group_by_label.as_deref());
             let instance = label.map_or(app.object.name, |(_, value)| value);
             let known = groups.entry((app.object.namespace, instance)).or_default();
             match known.iter().find(|at| label.is_some() && std::ptr::eq(all[**at].rule, rule)) {
-                Some(at) => all[*at].workloads.push(index),
+                Some(at) => all[*at].workload_indices.push(index),
                 None => {
                     known.push(all.len());
-                    all.push(ProductInstance { profile, rule, instance: instance.to_owned(), workloads: vec![index] });
+                    all.push(ProductInstance {
+                        profile,
+                        rule,
+                        instance: instance.to_owned(),
+                        workload_indices: vec![index],
+                    });
                 }
             }
         }
         all
     }
 
-    /// Applies the rules to the workloads. `place` formats a location as `FILE:LINE`.
+    /// Matches the product profiles' rules against the workloads. `format_location` formats a location as `FILE:LINE`.
     pub(in crate::import) fn detect_installed_products<'p, 'a>(
         &'p self,
         objects: &[Object<'a>],
         apps: &[App<'a>],
         index: &ObjectIndex<'a>,
-        place: &dyn Fn(YamlRef<'_>) -> String,
+        format_location: &dyn Fn(YamlRef<'_>) -> String,
     ) -> DetectedProducts<'p, 'a> {
-        let context = ProfileInput { apps, index, services: ServicesByLabel::new(objects), place };
+        let context = ProfileInput { apps, index, services: ServicesByLabel::new(objects), format_location };
         let mut products = DetectedProducts::default();
         for mut installation in self.group_into_product_instances(apps) {
-            // The workload that stands for the application must hold data.
+            // Make a workload that holds data the application's main (first) workload.
             let members = installation.workloads_with_labels(installation.rule.members.as_ref(), apps);
-            let first = installation.workloads.iter().position(|index| members.contains(index));
-            installation.workloads.swap(0, first.unwrap_or(0));
+            let first = installation.workload_indices.iter().position(|index| members.contains(index));
+            installation.workload_indices.swap(0, first.unwrap_or(0));
             if installation.meets_rule_preconditions(&context) {
-                products.evaluate_and_add(installation, &context);
+                products.apply_profile_and_add_product(installation, &context);
             }
         }
         products
@@ -104,9 +111,10 @@ impl Profiles {
 }
 
 impl ProductInstance<'_> {
-    /// The workloads whose pods have these labels, or all of them without labels.
+    /// Returns the indices of the product's workloads whose pod labels match `labels`, or of all of them if it is
+    /// `None`.
     fn workloads_with_labels(&self, labels: Option<&LabelPatterns>, apps: &[App<'_>]) -> Vec<usize> {
-        self.workloads
+        self.workload_indices
             .iter()
             .copied()
             .filter(|at| labels.is_none_or(|labels| labels.matches_labels(&apps[*at].labels)))
@@ -114,8 +122,9 @@ impl ProductInstance<'_> {
     }
 
     fn meets_rule_preconditions(&self, context: &ProfileInput<'_, '_>) -> bool {
-        let apps = || self.workloads.iter().map(|index| &context.apps[*index]);
-        let pods = |app: &App<'_>| if app.shape == WorkloadKind::DaemonSet { u32::MAX } else { app.replicas.value };
+        let apps = || self.workload_indices.iter().map(|index| &context.apps[*index]);
+        let pods =
+            |app: &App<'_>| if app.workload_kind == WorkloadKind::DaemonSet { u32::MAX } else { app.replicas.value };
         let has_leader_service = |app: &App<'_>| {
             !context.services.services_selecting_role(&self.rule.leader_labels, app, context.apps).is_empty()
         };
@@ -123,26 +132,27 @@ impl ProductInstance<'_> {
             && (!self.rule.needs_leader_service || apps().any(has_leader_service))
     }
 
-    /// What the rule's expressions refer to, apart from the custom resource and the lookups.
+    /// Builds the predefined variables of a profile's expressions: `instance`, `pod`, `config` and `classes`.
     fn expression_variables<'a>(
         &self,
         claims: &StorageSystemPvcs<'a>,
         context: &ProfileInput<'_, 'a>,
     ) -> ExprVariables<'a> {
-        let (app, mut scope) = (&context.apps[self.workloads[0]], ExprVariables::default());
-        let names = app.pod.items_at("volumes").filter_map(|volume| volume.text_at("configMap.name"));
+        let (app, mut scope) = (&context.apps[self.workload_indices[0]], ExprVariables::default());
+        let names = app.pod_spec.items_at("volumes").filter_map(|volume| volume.text_at("configMap.name"));
         let mounted = names.filter_map(|name| context.index.get("ConfigMap", app.object.namespace, name));
-        let files = mounted.filter_map(|map| map.at.field("data")).flat_map(YamlRef::map_entries);
+        let files = mounted.filter_map(|map| map.yaml.field("data")).flat_map(YamlRef::map_entries);
         scope.define_variable("instance", [ExprValue::literal(&self.instance)]);
-        scope.define_variable("pod", [ExprValue::Node(app.pod)]);
+        scope.define_variable("pod", [ExprValue::Node(app.pod_spec)]);
         scope.define_variable("config", files.map(|(_, text)| ExprValue::Node(text)));
-        scope.define_variable("classes", claims.classes.iter().map(|class| ExprValue::Node(class.at)));
+        scope.define_variable("classes", claims.classes.iter().map(|class| ExprValue::Node(class.yaml)));
         scope
     }
 
-    /// Sets `with` and `voters`, if the application consists of several workloads.
+    /// Sets `replication.with` (the application's other data-holding workloads) and `replication.voters` (its quorum
+    /// members), if the application has several workloads.
     fn set_member_and_voter_lists(&self, keys: &mut ProductSettings, apps: &[App<'_>]) {
-        let (first, spot) = (self.workloads[0], apps[self.workloads[0]].object.at.location());
+        let (first, spot) = (self.workload_indices[0], apps[self.workload_indices[0]].object.yaml.location());
         let members = self.workloads_with_labels(self.rule.members.as_ref(), apps);
         let with: Vec<usize> = members.iter().copied().filter(|index| *index != first).collect();
         if !with.is_empty() {
@@ -150,14 +160,14 @@ impl ProductInstance<'_> {
         }
         let voters = self.rule.voters.as_ref().map(|labels| self.workloads_with_labels(Some(labels), apps));
         match voters.filter(|_| keys.value("replication.quorum") == Some("\"majority\"")) {
-            // For Kafka, the voters can be another application: a ZooKeeper ensemble.
+            // Having no voting workloads can be valid: Kafka's quorum may be a separate ZooKeeper ensemble.
             Some(voters) if voters.is_empty() => {
                 keys.remove("replication.quorum");
                 if keys.value("replication.min_in_sync").is_none() {
                     let message = format!("`voters` of the profile `{}` matches no workload", self.profile.name);
                     let (subject, fix) =
                         (UnsimulatedPart::Field("replication.voters"), "correct `voters`, or add the voting workloads");
-                    keys.gaps.push(Gap::for_object(subject, &apps[first].object, message, fix));
+                    keys.unsimulated_inputs.push(Gap::for_object(subject, &apps[first].object, message, fix));
                 }
             }
             Some(voters) if voters != members => {
@@ -173,45 +183,49 @@ fn workload_names_as_toml<'i>(indexes: impl IntoIterator<Item = &'i usize>, apps
 }
 
 impl<'p, 'a> DetectedProducts<'p, 'a> {
-    fn evaluate_and_add(&mut self, installation: ProductInstance<'p>, context: &ProfileInput<'_, 'a>) {
+    fn apply_profile_and_add_product(&mut self, installation: ProductInstance<'p>, context: &ProfileInput<'_, 'a>) {
         let (rule, apps) = (installation.rule, context.apps);
-        let object = apps[installation.workloads[0]].object;
+        let object = apps[installation.workload_indices[0]].object;
         let claims = rule
-            .volumes
+            .storage_provisioner
             .as_ref()
-            .map(|it| StorageSystemPvcs::find_provided_by(it, apps, context.index))
+            .map(|it| StorageSystemPvcs::find_by_provisioner(it, apps, context.index))
             .unwrap_or_default();
         let mut scope = installation.expression_variables(&claims, context);
         let resource = self.bind_custom_resource(&installation, &mut scope, context);
         rule.lookups.bind_results_as_variables(&mut scope, context.index, object.namespace);
         let mut keys = ProductSettings::from_matching_cases(installation.profile, rule, &scope, &object);
         if let Some(resource) = resource.filter(|_| keys.value("operator.resource").is_none()) {
-            keys.set_from_input("operator.resource", toml_string(&resource), object.at.location());
+            keys.set_from_input("operator.resource", toml_string(&resource), object.yaml.location());
         }
-        if let Some(spot) = claims.example.filter(|_| apps[installation.workloads[0]].shape == WorkloadKind::DaemonSet)
+        if let Some(spot) = claims
+            .example_location
+            .filter(|_| apps[installation.workload_indices[0]].workload_kind == WorkloadKind::DaemonSet)
         {
-            keys.set_from_input("replication.volumes", claims.count.clamp(1, REPLICATION_COUNT_MAX), spot);
-            keys.set_from_input("replication.used_by", workload_names_as_toml(&claims.users, apps), spot);
+            keys.set_from_input("replication.volumes", claims.count.clamp(1, MAX_COPIES_OR_VOLUMES), spot);
+            keys.set_from_input("replication.used_by", workload_names_as_toml(&claims.mounting_workloads, apps), spot);
         }
-        if rule.replicates {
+        if rule.is_replicated {
             installation.set_member_and_voter_lists(&mut keys, apps);
             self.record_leader_follower_services(&installation, &mut keys, context);
             self.record_operator_managed_pdbs(&installation, &mut keys, &scope, context);
         }
-        self.all.push(ConfiguredProduct { installation, keys });
+        self.products.push(ConfiguredProduct { installation, settings: keys });
     }
 
-    /// Makes the rule's custom resource the object of `scope`, and returns its name. Warns if the input lacks it.
+    /// Finds the custom resource that configures the product, binds it in `scope` for expressions to read, and returns
+    /// its name. Warns if it is not in the input.
     fn bind_custom_resource(
         &mut self,
         installation: &ProductInstance<'_>,
         scope: &mut ExprVariables<'a>,
         context: &ProfileInput<'_, 'a>,
     ) -> Option<String> {
-        let (query, workload) = (installation.rule.resource.as_ref()?, context.apps[installation.workloads[0]].object);
+        let (query, workload) =
+            (installation.rule.custom_resource.as_ref()?, context.apps[installation.workload_indices[0]].object);
         if let Some(found) = query.find_matching_objects(context.index, Some(workload.namespace), scope).first() {
-            scope.object = Some(found.at);
-            return Some(format!("{} {}/{}", found.word, workload.namespace, found.name));
+            scope.object = Some(found.yaml);
+            return Some(format!("{} {}/{}", found.kind_name, workload.namespace, found.name));
         }
         let name = query.name_or_label_pattern(scope).filter(|name| !name.contains(['*', '=']));
         let name = name.map_or_else(
@@ -219,13 +233,15 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
             |name| format!("{} {}/{name}", query.kind, workload.namespace),
         );
         let text =
-            format!("{name} is not in the input, so the settings of {} are assumed", installation.profile.product);
+            format!("{name} is not in the input, so the settings of {} are assumed", installation.profile.product_name);
         let help = "add it, or export it with `$(rollproof import --print-command --context NAME)`";
-        self.warnings.push(Message::warning(code::DOUBTFUL, (context.place)(workload.at), text).with_help(help));
+        self.warnings
+            .push(Message::warning(code::DOUBTFUL, (context.format_location)(workload.yaml), text).with_help(help));
         Some(name)
     }
 
-    /// Records the Services that select by role. Of a workload's Services, only the leader's is simulated.
+    /// Records the Services that select pods by a leader or follower label. Of a workload's Services, only the leader's
+    /// is simulated.
     fn record_leader_follower_services(
         &mut self,
         installation: &ProductInstance<'_>,
@@ -234,18 +250,19 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
     ) {
         let rule = installation.rule;
         for (labels, role) in [(&rule.leader_labels, "\"leader\""), (&rule.follower_labels, "\"followers\"")] {
-            for index in &installation.workloads {
+            for index in &installation.workload_indices {
                 for service in context.services.services_selecting_role(labels, &context.apps[*index], context.apps) {
-                    self.role_services.entry(service.identity()).or_default().insert(*index);
+                    self.workloads_by_role_service.entry(service.identity()).or_default().insert(*index);
                     if keys.value("replication.service").is_none() && keys.value("replication.leader") == Some("true") {
-                        keys.set_from_input("replication.service", role, service.at.location());
+                        keys.set_from_input("replication.service", role, service.yaml.location());
                     }
                 }
             }
         }
     }
 
-    /// Records the PodDisruptionBudgets that `operator.pdb` stands for. Without any, the operator manages none.
+    /// Records the PodDisruptionBudgets that the operator manages, which `operator.pdb` models. If none matches, the
+    /// operator is treated as managing no PDB.
     fn record_operator_managed_pdbs(
         &mut self,
         installation: &ProductInstance<'_>,
@@ -254,15 +271,15 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
         context: &ProfileInput<'_, 'a>,
     ) {
         let rule = installation.rule;
-        if rule.pdbs.is_empty() || keys.value("operator.pdb").is_none_or(|pdb| pdb == "\"none\"") {
+        if rule.pdb_name_patterns.is_empty() || keys.value("operator.pdb").is_none_or(|pdb| pdb == "\"none\"") {
             return;
         }
         let names: Vec<Pattern> =
-            rule.pdbs.iter().filter_map(|it| it.render(scope)).map(|it| Pattern::new(&it)).collect();
+            rule.pdb_name_patterns.iter().filter_map(|it| it.render(scope)).map(|it| Pattern::new(&it)).collect();
         let is_own = |pdb: &Object<'_>| {
             names.iter().any(|name| name.fits(pdb.name))
                 && installation
-                    .workloads
+                    .workload_indices
                     .iter()
                     .any(|index| rule.pdb_selects_pods_in_any_role(pdb, &context.apps[*index]))
         };
@@ -276,23 +293,23 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
     /// The PodDisruptionBudgets among `objects` whose limits stay as they are during a drain.
     pub(in crate::import) fn pdbs_not_managed_by_operator(&self, objects: &[Object<'a>]) -> Vec<Object<'a>> {
         let is_plain =
-            |object: &&Object<'a>| object.kind == Kind::Budget && !self.operator_pdbs.contains(&object.identity());
+            |object: &&Object<'a>| object.kind == Kind::Pdb && !self.operator_pdbs.contains(&object.identity());
         objects.iter().filter(is_plain).copied().collect()
     }
 
     /// Writes the `replication` and `operator` keys. Call this after autoscalers have been applied.
     pub(in crate::import) fn add_replication_settings(&self, apps: &mut [App<'_>]) {
-        for ConfiguredProduct { installation, keys } in &self.all {
-            let first = installation.workloads[0];
-            apps[first].table.gaps.extend(keys.gaps.iter().cloned());
-            if !installation.rule.replicates {
+        for ConfiguredProduct { installation, settings: keys } in &self.products {
+            let first = installation.workload_indices[0];
+            apps[first].table.unsimulated_inputs.extend(keys.unsimulated_inputs.iter().cloned());
+            if !installation.rule.is_replicated {
                 continue;
             }
-            if installation.workloads.iter().any(|index| apps[*index].table.has_key("hpa")) {
+            if installation.workload_indices.iter().any(|index| apps[*index].table.has_key("hpa")) {
                 let object = apps[first].object;
                 let message = format!("{} is autoscaled, so its replication is not simulated", object.display_name());
                 let fix = "remove its autoscaler from the input, to simulate a fixed number of members";
-                apps[first].table.gaps.push(Gap::for_object(
+                apps[first].table.unsimulated_inputs.push(Gap::for_object(
                     UnsimulatedPart::Field("replication"),
                     &object,
                     message,
@@ -300,11 +317,11 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
                 ));
                 continue;
             }
-            for &index in &installation.workloads {
+            for &index in &installation.workload_indices {
                 let app = &mut apps[index];
-                app.table.rows.extend(keys.workload_toml_lines(index == first));
+                app.table.lines.extend(keys.workload_toml_lines(index == first));
                 if app.object.kind == Kind::Pod
-                    && app.shape == WorkloadKind::StatefulSet
+                    && app.workload_kind == WorkloadKind::StatefulSet
                     && !app.table.has_key("pod_management")
                 {
                     app.table.add_assumed("pod_management", "\"Parallel\"", "an operator replaces each pod on its own");
@@ -315,10 +332,13 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
 
     /// Sets `leader_node` for each application whose leader is labelled in a live cluster.
     pub(in crate::import) fn add_initial_leaders(&self, apps: &mut [App<'_>], inventory: &NodeInventory) {
-        for ConfiguredProduct { installation, keys } in self.all.iter().filter(|it| it.installation.rule.replicates) {
-            let leader = installation.workloads.iter().find_map(|index| installation.rule.leader_pod(&apps[*index]));
-            let node = leader.and_then(|pod| pod.at.get("spec.nodeName"));
-            let table = &mut apps[installation.workloads[0]].table;
+        for ConfiguredProduct { installation, settings: keys } in
+            self.products.iter().filter(|it| it.installation.rule.is_replicated)
+        {
+            let leader =
+                installation.workload_indices.iter().find_map(|index| installation.rule.leader_pod(&apps[*index]));
+            let node = leader.and_then(|pod| pod.yaml.get("spec.nodeName"));
+            let table = &mut apps[installation.workload_indices[0]].table;
             let is_open = keys.value("replication.leader") == Some("true")
                 && table.has_key("replication.leader")
                 && !table.has_key("replication.leader_node");
@@ -331,8 +351,8 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
         }
     }
 
-    /// Adds `evictions` to the `[[webhook]]` tables that a profile describes, and withdraws the gap in `cluster`
-    /// that says that they are not simulated. Reports such a webhook if it is missing.
+    /// Adds `evictions` settings to the `[[webhook]]` tables that a product profile describes, and removes the report
+    /// in `cluster` that they are not simulated. Reports a described webhook that is missing from the input.
     pub(in crate::import) fn add_eviction_webhook_settings(
         &self,
         webhooks: &mut [ScenarioTable],
@@ -340,20 +360,21 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
         cluster: &mut ScenarioTable,
     ) {
         let value = |table: &ScenarioTable, key: &str| {
-            table.rows.iter().find(|row| row.key == key).map(|row| row.value.clone()).unwrap_or_default()
+            table.lines.iter().find(|row| row.key == key).map(|row| row.value.clone()).unwrap_or_default()
         };
-        for ConfiguredProduct { installation, keys } in &self.all {
-            let Some(labels) = &installation.rule.evictions_of else { continue };
+        for ConfiguredProduct { installation, settings: keys } in &self.products {
+            let Some(labels) = &installation.rule.eviction_webhook_pods else { continue };
             let of: Vec<usize> = (0..apps.len()).filter(|index| labels.matches_labels(&apps[*index].labels)).collect();
-            let (list, server) = (workload_names_as_toml(&of, apps), &mut apps[installation.workloads[0]]);
+            let (list, server) = (workload_names_as_toml(&of, apps), &mut apps[installation.workload_indices[0]]);
             let is_own = |table: &&mut ScenarioTable| {
-                value(table, "app") == toml_string(&server.name) && value(table, "rules").contains(EVICTION_RULE)
+                value(table, "app") == toml_string(&server.name)
+                    && value(table, "rules").contains(EVICTION_WEBHOOK_RULE_TOML)
             };
             let own: Vec<&mut ScenarioTable> = webhooks.iter_mut().filter(is_own).collect();
             if own.is_empty() && !of.is_empty() {
                 let message = format!("the eviction webhook of {} is not in the input", server.object.display_name());
                 let fix = "add its ValidatingWebhookConfiguration and Service";
-                server.table.gaps.push(Gap::for_object(
+                server.table.unsimulated_inputs.push(Gap::for_object(
                     UnsimulatedPart::Field("evictions"),
                     &server.object,
                     message,
@@ -361,24 +382,24 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
                 ));
             }
             for table in own {
-                let rules = table.rows.iter().find(|row| row.key == "rules").map(|row| &row.origin);
+                let rules = table.lines.iter().find(|row| row.key == "rules").map(|row| &row.origin);
                 if let Some(Origin::Taken(rules)) = rules {
                     let is_about_rules = |gap: &Gap| {
                         gap.id.ends_with(":resources")
                             && gap.location.file == rules.file
                             && gap.location.line >= rules.line
                     };
-                    let about = cluster.gaps.iter().enumerate().filter(|(_, gap)| is_about_rules(gap));
+                    let about = cluster.unsimulated_inputs.iter().enumerate().filter(|(_, gap)| is_about_rules(gap));
                     if let Some((at, _)) = about.min_by_key(|(_, gap)| gap.location) {
-                        cluster.gaps.remove(at);
+                        cluster.unsimulated_inputs.remove(at);
                     }
                 }
-                table.add_from_input("evictions.of", &list, server.object.at.location());
-                table.rows.extend(keys.eviction_webhook_lines());
+                table.add_from_input("evictions.of", &list, server.object.yaml.location());
+                table.lines.extend(keys.eviction_webhook_lines());
             }
         }
     }
 }
 
 /// The entry of a webhook's `rules` that matches evictions, as TOML.
-const EVICTION_RULE: &str = "\"CREATE pods/eviction\"";
+const EVICTION_WEBHOOK_RULE_TOML: &str = "\"CREATE pods/eviction\"";

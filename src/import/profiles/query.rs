@@ -1,18 +1,19 @@
 //! Queries with which a profile finds objects of the input, such as `Cluster.postgresql.cnpg.io $(instance)`.
 
-use super::expression::{ExprValue, ExprVariables, Template};
+use super::expression::{ExprValue, ExprVariables, ExpressionTemplate};
 use crate::config::Item;
 use crate::import::apps::lookup::ObjectIndex;
 use crate::import::objects::Object;
 use crate::import::pattern::Pattern;
 
-/// `KIND.GROUP`, optionally followed by a pattern for the name or by `LABEL=PATTERN`.
+/// A query for Kubernetes objects, written as `KIND.GROUP` and optionally followed by a name pattern or
+/// `LABEL=PATTERN`.
 #[derive(Clone, Debug)]
 pub(super) struct ObjectQuery {
     pub(super) kind: String,
     /// The API group; empty for the core group.
     group: String,
-    filter: Option<Template>,
+    filter: Option<ExpressionTemplate>,
 }
 
 impl ObjectQuery {
@@ -24,23 +25,24 @@ impl ObjectQuery {
         if !kind.starts_with(|c: char| c.is_ascii_uppercase()) || !kind.chars().all(|c| c.is_ascii_alphanumeric()) {
             return item.report_invalid("expected a kind with its API group, such as \"Cluster.postgresql.cnpg.io\"");
         }
-        match filter.map(|filter| Template::parse(filter.trim(), variables)).transpose() {
+        match filter.map(|filter| ExpressionTemplate::parse(filter.trim(), variables)).transpose() {
             Ok(filter) => Some(ObjectQuery { kind: kind.to_owned(), group: group.to_owned(), filter }),
             Err(problem) => item.report_invalid(&problem),
         }
     }
 
-    /// Parses one query or a list of them, none of which may use a name.
+    /// Parses one object query or a list of them. The queries may not refer to variables.
     pub(super) fn parse_all(item: &Item<'_>) -> Vec<ObjectQuery> {
         let items = if item.is_string() { vec![item.clone()] } else { item.items() };
         items.iter().filter_map(|item| ObjectQuery::parse(item, &[])).collect()
     }
 
     pub(super) fn matches_group_and_kind(&self, object: &Object<'_>) -> bool {
-        object.word == self.kind && object.api_group() == self.group
+        object.kind_name == self.kind && object.api_group() == self.group
     }
 
-    /// The text after the kind, with its expressions evaluated. `*` if there is none.
+    /// Returns the query's name or `LABEL=PATTERN` filter with its expressions evaluated, or `*` if the query has no
+    /// filter.
     pub(super) fn name_or_label_pattern(&self, scope: &ExprVariables<'_>) -> Option<String> {
         self.filter.as_ref().map_or(Some("*".to_owned()), |filter| filter.render(scope))
     }
@@ -57,8 +59,9 @@ impl ObjectQuery {
         let (label, pattern) = filter.split_once('=').map_or((None, &*filter), |(label, value)| (Some(label), value));
         let pattern = Pattern::new(pattern);
         let matches = |object: &Object<'_>| {
-            let text = label.map_or(Some(object.name), |label| object.at.get("metadata.labels")?.field(label)?.text());
-            let own = object.at.text_at("metadata.namespace");
+            let text =
+                label.map_or(Some(object.name), |label| object.yaml.get("metadata.labels")?.field(label)?.text());
+            let own = object.yaml.text_at("metadata.namespace");
             self.matches_group_and_kind(object)
                 && namespace.zip(own).is_none_or(|(wanted, own)| wanted == own)
                 && text.is_some_and(|text| pattern.fits(text))
@@ -67,12 +70,12 @@ impl ObjectQuery {
     }
 }
 
-/// A `lookup` table: the names that expressions may use for other objects in the same namespace.
+/// A product profile's `lookup` table: named queries that let expressions refer to other objects in the same namespace.
 #[derive(Clone, Debug, Default)]
 pub(super) struct NamedQueries(Vec<(String, ObjectQuery)>);
 
 impl NamedQueries {
-    /// Parses the table, and adds the names that it defines to `variables`.
+    /// Parses a profile's `lookup` table, and adds the variable names that it defines to `variables`.
     pub(super) fn parse<'t>(item: &Item<'t>, variables: &mut Vec<&'t str>) -> NamedQueries {
         let mut lookups = Vec::new();
         for (key, item) in item.entries() {
@@ -91,7 +94,7 @@ impl NamedQueries {
     ) {
         for (name, query) in &self.0 {
             let found = query.find_matching_objects(index, Some(namespace), scope);
-            scope.define_variable(name, found.into_iter().map(|object| ExprValue::Node(object.at)));
+            scope.define_variable(name, found.into_iter().map(|object| ExprValue::Node(object.yaml)));
         }
     }
 }

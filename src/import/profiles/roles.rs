@@ -15,15 +15,15 @@ impl<'a> ServicesByLabel<'a> {
     pub(super) fn new(objects: &[Object<'a>]) -> ServicesByLabel<'a> {
         let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for service in objects.iter().filter(|object| object.kind == Kind::Service) {
-            for (key, value) in labels_at(service.at, "spec.selector") {
+            for (key, value) in labels_at(service.yaml, "spec.selector") {
                 all.entry([service.namespace, key, value]).or_default().push(*service);
             }
         }
         ServicesByLabel(all)
     }
 
-    /// The Services that would select a pod of `app` once it has one of `labels`. A label that a pod template sets is
-    /// not a role, and a Service that selects a template is for that workload.
+    /// Returns the Services that would select a pod of `app` once it gets one of the leader or follower `labels` at run
+    /// time. Ignores labels that the pod template sets, and Services that already select some workload's pod template.
     pub(super) fn services_selecting_role(
         &self,
         labels: &[RoleLabel],
@@ -37,7 +37,7 @@ impl<'a> ServicesByLabel<'a> {
                 continue;
             }
             for service in self.0.get(&[app.object.namespace, &label.key, &label.value]).into_iter().flatten() {
-                let selector = Selector::from_label_map(service.at.get("spec.selector"));
+                let selector = Selector::from_label_map(service.yaml.get("spec.selector"));
                 let rest = selector.clone().without_keys(|key| key == label.key);
                 let is_selected = |other: &App<'_>| {
                     has_template(other) && other.object.namespace == service.namespace && selector.fits(&other.labels)
@@ -52,10 +52,10 @@ impl<'a> ServicesByLabel<'a> {
 }
 
 impl OperatorRule {
-    /// Whether a PodDisruptionBudget selects pods of `app` in some role.
+    /// Whether a PodDisruptionBudget selects pods of `app` when leader and follower labels in its selector are ignored.
     pub(super) fn pdb_selects_pods_in_any_role(&self, pdb: &Object<'_>, app: &App<'_>) -> bool {
         let is_role = |key: &str| self.leader_labels.iter().chain(&self.follower_labels).any(|label| label.key == key);
-        let selector = pdb.at.get("spec.selector").map(|at| Selector::from_label_selector(at).without_keys(is_role));
+        let selector = pdb.yaml.get("spec.selector").map(|at| Selector::from_label_selector(at).without_keys(is_role));
         selector.is_some_and(|selector| app.pods_matching_selector(pdb.namespace, &selector) != SelectedPodCount::None)
     }
 

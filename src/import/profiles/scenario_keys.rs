@@ -8,20 +8,20 @@ use crate::import::gaps::{Gap, UnsimulatedPart};
 use crate::import::objects::Object;
 use crate::import::tables::{Origin, TomlLine, toml_string};
 use crate::import::tree::Location;
-use crate::world::spec::REPLICATION_KEYS;
+use crate::world::spec::REPLICATION_SETTINGS_SCHEMA;
 
-/// The keys of `operator` that apply to every workload of an application. The others are set only on the first.
-const SHARED_KEY_PREFIXES: [&str; 2] = ["operator.resource", "operator.fields."];
+/// Prefixes of the `operator` keys that are set on every workload of an application, not only on its main workload.
+const KEY_PREFIXES_SET_ON_ALL_WORKLOADS: [&str; 2] = ["operator.resource", "operator.fields."];
 
 /// The `replication`, `operator` and `evictions` keys of one installation, and what its profile does not cover.
 #[derive(Debug, Default)]
 pub(super) struct ProductSettings {
-    rows: Vec<TomlLine>,
-    pub(super) gaps: Vec<Gap>,
+    lines: Vec<TomlLine>,
+    pub(super) unsimulated_inputs: Vec<Gap>,
 }
 
 impl ProductSettings {
-    /// Applies each case of `rule` whose conditions hold. `workload` stands for the installation.
+    /// Collects the settings of each case in `rule` whose conditions hold. `workload` is the product's main workload.
     pub(super) fn from_matching_cases(
         profile: &Profile,
         rule: &OperatorRule,
@@ -29,41 +29,48 @@ impl ProductSettings {
         workload: &Object<'_>,
     ) -> ProductSettings {
         let (mut keys, assumed) =
-            (ProductSettings::default(), Origin::assumed(format!("profile of {}", profile.product)));
-        for case in
-            rule.cases.iter().filter(|case| case.conditions.iter().all(|condition| condition.evaluates_to_true(scope)))
+            (ProductSettings::default(), Origin::assumed(format!("profile of {}", profile.product_name)));
+        for case in rule
+            .conditional_settings
+            .iter()
+            .filter(|case| case.conditions.iter().all(|condition| condition.evaluates_to_true(scope)))
         {
             for KeyAssignment { key, value } in &case.assignments {
-                let origin =
-                    if case.known.contains(key) { Origin::Taken(workload.at.location()) } else { assumed.clone() };
+                let origin = if case.certain_replication_keys.contains(key) {
+                    Origin::Taken(workload.yaml.location())
+                } else {
+                    assumed.clone()
+                };
                 match value {
                     AssignedValue::Literal(value) => keys.set(key, value.clone(), origin),
                     AssignedValue::Computed(entry, setting, template) => {
                         let Some(found) = template.evaluate(scope) else { continue };
-                        match to_toml_if_valid(entry, setting, &found) {
+                        match setting_value_as_toml_if_valid(entry, setting, &found) {
                             Some(value) => keys.set(key, value, found.input_location().map_or(origin, Origin::Taken)),
-                            None => keys.gaps.push(unreadable_value_gap(key, &found, profile, workload)),
+                            None => keys.unsimulated_inputs.push(unreadable_value_gap(key, &found, profile, workload)),
                         }
                     }
                 }
             }
-            keys.gaps.extend(case.gap.iter().map(|gap| {
+            keys.unsimulated_inputs.extend(case.unsimulated_feature.iter().map(|gap| {
                 let message = format!("{}: {}", workload.display_name(), gap.message);
                 Gap::for_object(UnsimulatedPart::Field(&gap.field), workload, message, &gap.fix)
             }));
         }
-        if rule.replicates {
+        if rule.is_replicated {
             keys.add_default_timings(&assumed);
         }
         keys
     }
 
-    /// Writes out the timings that the profile leaves at their defaults, so that they are tested as assumptions too.
+    /// Sets unspecified replication timings to their defaults explicitly, so that their effect on the verdict is tested
+    /// like that of other assumed values.
     fn add_default_timings(&mut self, origin: &Origin) {
         let has_leader = self.value("replication.leader") == Some("true");
         let switches = self.value("replication.switchover").is_some_and(|value| value != "\"never\"");
         let used = [("catch_up", true), ("failover_time", has_leader), ("switchover_time", switches)];
-        for setting in REPLICATION_KEYS.settings.iter().filter(|setting| used.contains(&(setting.key, true))) {
+        for setting in REPLICATION_SETTINGS_SCHEMA.settings.iter().filter(|setting| used.contains(&(setting.key, true)))
+        {
             let key = format!("replication.{}", setting.key);
             if self.value(&key).is_none() {
                 self.set(&key, setting.default.to_owned(), origin.clone());
@@ -73,45 +80,49 @@ impl ProductSettings {
 
     fn set(&mut self, key: &str, value: String, origin: Origin) {
         let row = TomlLine { key: key.to_owned(), value, origin };
-        match self.rows.iter_mut().find(|known| known.key == key) {
+        match self.lines.iter_mut().find(|known| known.key == key) {
             Some(known) => *known = row,
-            None => self.rows.push(row),
+            None => self.lines.push(row),
         }
     }
 
-    pub(super) fn set_from_input(&mut self, key: &str, value: impl ToString, spot: Location) {
-        self.set(key, value.to_string(), Origin::Taken(spot));
+    pub(super) fn set_from_input(&mut self, key: &str, value: impl ToString, location: Location) {
+        self.set(key, value.to_string(), Origin::Taken(location));
     }
 
     pub(super) fn remove(&mut self, key: &str) {
-        self.rows.retain(|row| row.key != key);
+        self.lines.retain(|row| row.key != key);
     }
 
     /// The value of a dotted key, as TOML.
     pub(super) fn value(&self, key: &str) -> Option<&str> {
-        self.rows.iter().find(|row| row.key == key).map(|row| row.value.as_str())
+        self.lines.iter().find(|row| row.key == key).map(|row| row.value.as_str())
     }
 
     fn rows_with_prefix(&self, prefix: &str) -> impl Iterator<Item = TomlLine> {
-        self.rows.iter().filter(move |row| row.key.starts_with(prefix)).cloned()
+        self.lines.iter().filter(move |row| row.key.starts_with(prefix)).cloned()
     }
 
     /// The keys that a product profile adds to a workload's `[app.NAME]` table. If an application has several
     /// workloads, only the main one gets all `replication` and `operator` keys.
     pub(super) fn workload_toml_lines(&self, is_main_workload: bool) -> impl Iterator<Item = TomlLine> {
-        let prefixes = if is_main_workload { ["replication.", "operator."] } else { SHARED_KEY_PREFIXES };
+        let prefixes = if is_main_workload { ["replication.", "operator."] } else { KEY_PREFIXES_SET_ON_ALL_WORKLOADS };
         prefixes.into_iter().flat_map(|prefix| self.rows_with_prefix(prefix))
     }
 
-    /// The rows of a webhook's table.
+    /// Returns the `evictions.*` TOML lines to add to the scenario's `[[webhook]]` table.
     pub(super) fn eviction_webhook_lines(&self) -> impl Iterator<Item = TomlLine> {
         self.rows_with_prefix("evictions.")
     }
 }
 
-/// A value from the input as TOML, if the setting accepts it.
-fn to_toml_if_valid(entry: &'static Entry, setting: &Setting, found: &ExprValue<'_>) -> Option<String> {
-    let text = found.text()?.trim();
+/// Formats a value read from the manifests as TOML. `None` if it is not valid for `setting`.
+fn setting_value_as_toml_if_valid(
+    entry: &'static Entry,
+    setting: &Setting,
+    input_value: &ExprValue<'_>,
+) -> Option<String> {
+    let text = input_value.text()?.trim();
     let value = match setting.kind {
         Kind::Count { .. } => text.parse::<u64>().ok()?.to_string(),
         Kind::Bool => text.to_ascii_lowercase().parse::<bool>().ok()?.to_string(),
@@ -134,5 +145,5 @@ fn unreadable_value_gap(key: &str, found: &ExprValue<'_>, profile: &Profile, wor
         message,
         "correct the value, or the profile's expression",
     );
-    gap.with_location(found.input_location().unwrap_or(workload.at.location()))
+    gap.with_location(found.input_location().unwrap_or(workload.yaml.location()))
 }

@@ -2,7 +2,10 @@
 //!
 //! Source: the resource documentation of the Terraform providers `aws`, `google` and `azurerm`.
 
-use super::{AKS_CLUSTER, AKS_NODE_POOL, EKS_CLUSTER, EKS_NODE_GROUP, GKE_CLUSTER, GKE_NODE_POOL};
+use super::{
+    AKS_CLUSTER_TF_TYPE, AKS_NODE_POOL_TF_TYPE, EKS_CLUSTER_TF_TYPE, EKS_NODE_GROUP_TF_TYPE, GKE_CLUSTER_TF_TYPE,
+    GKE_NODE_POOL_TF_TYPE,
+};
 
 /// The resource types of one managed Kubernetes service. Attributes are dotted paths, separated by spaces.
 pub(super) struct ManagedServiceSchema {
@@ -12,15 +15,15 @@ pub(super) struct ManagedServiceSchema {
     pub(super) pool_attributes: &'static str,
     /// The attribute of a node pool that holds its cluster's name or ID.
     pub(super) cluster_reference: &'static str,
-    /// The block in which a cluster defines node pools itself.
+    /// The nested Terraform block in which a cluster resource defines node pools inline, if the provider has one.
     pub(super) inline_pools: Option<&'static str>,
 }
 
-pub(super) static SERVICES: [ManagedServiceSchema; 3] = [
+pub(super) static MANAGED_KUBERNETES_SERVICES: [ManagedServiceSchema; 3] = [
     ManagedServiceSchema {
-        cluster_type: EKS_CLUSTER,
+        cluster_type: EKS_CLUSTER_TF_TYPE,
         cluster_attributes: "name compute_config.enabled",
-        pool_type: EKS_NODE_GROUP,
+        pool_type: EKS_NODE_GROUP_TF_TYPE,
         pool_attributes: "node_group_name instance_types capacity_type subnet_ids labels taint force_update_version \
              scaling_config.desired_size scaling_config.min_size scaling_config.max_size \
              update_config.max_unavailable update_config.max_unavailable_percentage update_config.update_strategy",
@@ -28,11 +31,11 @@ pub(super) static SERVICES: [ManagedServiceSchema; 3] = [
         inline_pools: None,
     },
     ManagedServiceSchema {
-        cluster_type: GKE_CLUSTER,
+        cluster_type: GKE_CLUSTER_TF_TYPE,
         cluster_attributes: "name location node_locations enable_autopilot default_max_pods_per_node cluster_ipv4_cidr \
              ip_allocation_policy.cluster_ipv4_cidr_block ip_allocation_policy.auto_ipam_config.enabled \
              ip_allocation_policy.pod_cidr_overprovision_config.disabled",
-        pool_type: GKE_NODE_POOL,
+        pool_type: GKE_NODE_POOL_TF_TYPE,
         pool_attributes: "name location node_locations node_count initial_node_count max_pods_per_node \
              autoscaling.min_node_count autoscaling.max_node_count autoscaling.total_min_node_count \
              autoscaling.total_max_node_count node_config.machine_type node_config.labels node_config.taint \
@@ -46,10 +49,10 @@ pub(super) static SERVICES: [ManagedServiceSchema; 3] = [
         inline_pools: Some("node_pool"),
     },
     ManagedServiceSchema {
-        cluster_type: AKS_CLUSTER,
+        cluster_type: AKS_CLUSTER_TF_TYPE,
         cluster_attributes: "name upgrade_override.force_upgrade_enabled node_provisioning_profile.mode \
              network_profile.network_plugin network_profile.network_plugin_mode network_profile.pod_cidr",
-        pool_type: AKS_NODE_POOL,
+        pool_type: AKS_NODE_POOL_TF_TYPE,
         pool_attributes: "name vm_size node_count min_count max_count max_pods zones node_labels node_taints priority \
              only_critical_addons_enabled vnet_subnet_id pod_subnet_id upgrade_settings.max_surge \
              upgrade_settings.max_unavailable upgrade_settings.drain_timeout_in_minutes \
@@ -63,8 +66,9 @@ pub(super) static SERVICES: [ManagedServiceSchema; 3] = [
 pub(super) const SUBNET_ATTRIBUTES: &str = "name address_prefixes";
 
 /// The attributes that hold the Kubernetes version that a cluster or node pool runs, most exact first.
-pub(super) const RUNNING_VERSION: &str =
+pub(super) const RUNNING_VERSION_ATTRIBUTES: &str =
     "master_version current_kubernetes_version version kubernetes_version orchestrator_version min_master_version";
 
-/// The attributes with which a configuration requests a Kubernetes version.
-pub(super) const REQUESTED_VERSION: &str = "version min_master_version kubernetes_version orchestrator_version";
+/// The Terraform attributes with which a configuration requests a Kubernetes version.
+pub(super) const REQUESTED_VERSION_ATTRIBUTES: &str =
+    "version min_master_version kubernetes_version orchestrator_version";

@@ -16,13 +16,13 @@ use super::message::{Message, code};
 use super::read::{Document, Files};
 
 /// The API group of the documents that stand for Terraform resources. Their `kind` is the resource type.
-pub(super) const API_GROUP: &str = "terraform-show";
-pub(super) const EKS_CLUSTER: &str = "aws_eks_cluster";
-pub(super) const EKS_NODE_GROUP: &str = "aws_eks_node_group";
-pub(super) const GKE_CLUSTER: &str = "google_container_cluster";
-pub(super) const GKE_NODE_POOL: &str = "google_container_node_pool";
-pub(super) const AKS_CLUSTER: &str = "azurerm_kubernetes_cluster";
-pub(super) const AKS_NODE_POOL: &str = "azurerm_kubernetes_cluster_node_pool";
+pub(super) const TERRAFORM_PSEUDO_API_GROUP: &str = "terraform-show";
+pub(super) const EKS_CLUSTER_TF_TYPE: &str = "aws_eks_cluster";
+pub(super) const EKS_NODE_GROUP_TF_TYPE: &str = "aws_eks_node_group";
+pub(super) const GKE_CLUSTER_TF_TYPE: &str = "google_container_cluster";
+pub(super) const GKE_NODE_POOL_TF_TYPE: &str = "google_container_node_pool";
+pub(super) const AKS_CLUSTER_TF_TYPE: &str = "azurerm_kubernetes_cluster";
+pub(super) const AKS_NODE_POOL_TF_TYPE: &str = "azurerm_kubernetes_cluster_node_pool";
 
 /// Endings of the resource types that describe a cluster or its nodes, such as `aws_eks_cluster`.
 const CLUSTER_RESOURCE_SUFFIXES: [&str; 12] = [
@@ -59,8 +59,8 @@ pub(super) fn has_terraform_extension(path: &Path) -> bool {
 /// Whether a file is a Terraform configuration, a state file or the output of `terraform show -json`.
 pub(super) fn is_terraform_file(file_name: &str, text: &str) -> bool {
     /// The JSON output has its `terraform_version` within this many characters; an estimate.
-    const HEADER_CHARS: usize = 100;
-    let header: String = text.chars().take(HEADER_CHARS).collect();
+    const TERRAFORM_VERSION_SEARCH_CHARS: usize = 100;
+    let header: String = text.chars().take(TERRAFORM_VERSION_SEARCH_CHARS).collect();
     has_terraform_extension(Path::new(file_name))
         || header.starts_with('{') && header.contains("\"terraform_version\"")
         || is_terraform_show_json(text)
@@ -68,24 +68,24 @@ pub(super) fn is_terraform_file(file_name: &str, text: &str) -> bool {
 
 /// Whether `text` is the output of `terraform show -json`, with its keys in any order.
 fn is_terraform_show_json(text: &str) -> bool {
-    // A wrapper may print a log line first. Such a file must get an error, not be skipped.
+    // A Terraform wrapper may print a log line before the JSON. Such a file must be reported as an error, not skipped.
     let has_json = text.trim_start().starts_with('{') || text.contains("\n{\"format_version\"");
     has_json && ["\"root_module\"", "\"format_version\""].iter().all(|key| text.contains(key))
 }
 
 impl Files {
-    /// Reads the last file in `names`, which is a Terraform file. Returns false if it describes no cluster.
+    /// Reads the most recently registered input file as a Terraform file. Returns false if it describes no cluster.
     pub(super) fn add_terraform_file(&mut self, name: &str, text: &str) -> bool {
         let shown = match is_terraform_show_json(text).then(|| show::parse_show_json(name, text)) {
             Some(Ok(shown)) => shown,
-            Some(Err(error)) => show::ParsedShowOutput { documents: Vec::new(), messages: vec![error] },
-            None => show::ParsedShowOutput::default(),
+            Some(Err(error)) => show::ParsedTerraformShowOutput { documents: Vec::new(), messages: vec![error] },
+            None => show::ParsedTerraformShowOutput::default(),
         };
         let is_read = !shown.documents.is_empty() || !shown.messages.is_empty();
         let unread = (!is_read).then(|| unread_cluster_file_warning(name, text)).flatten();
         let describes_a_cluster = is_read || unread.is_some();
-        let file = self.names.len() as u32 - 1;
-        self.documents.extend(shown.documents.into_iter().map(|node| Document { file, node }));
+        let file = self.file_names.len() as u32 - 1;
+        self.documents.extend(shown.documents.into_iter().map(|node| Document { file_index: file, node }));
         self.messages.extend(shown.messages.into_iter().chain(unread));
         self.drop_unread_tf_file_warnings();
         describes_a_cluster
@@ -95,7 +95,8 @@ impl Files {
     /// them.
     fn drop_unread_tf_file_warnings(&mut self) {
         let resources = self.documents.iter().filter(|document| show::is_terraform_resource(&document.node));
-        let read: BTreeSet<&str> = resources.map(|document| self.names[document.file as usize].as_str()).collect();
+        let read: BTreeSet<&str> =
+            resources.map(|document| self.file_names[document.file_index as usize].as_str()).collect();
         let is_unread = |file: &str| has_terraform_extension(Path::new(file)) && !read.contains(file);
         let is_superseded = |message: &Message| {
             message.code == code::TERRAFORM && message.place.rsplit_once(':').is_some_and(|(file, _)| is_unread(file))

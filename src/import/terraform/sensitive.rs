@@ -11,9 +11,9 @@ use crate::import::tree::{YamlNode, YamlValue};
 
 /// The shortest sensitive text, in bytes, that is also withheld where it is not marked. Shorter ones, such as "1" or
 /// "10%", equal unrelated settings by chance. Estimate.
-const EQUAL_MIN_BYTES: usize = 4;
+const MIN_SECRET_BYTES_FOR_EXACT_MATCH: usize = 4;
 /// The shortest sensitive text, in bytes, that is also withheld as part of a longer text. Estimate.
-const CONTAINED_MIN_BYTES: usize = 8;
+const MIN_SECRET_BYTES_FOR_SUBSTRING_MATCH: usize = 8;
 
 /// A JSON value with the masks that mark its sensitive parts.
 #[derive(Clone, Debug)]
@@ -66,7 +66,7 @@ impl<'j> MaskedJson<'j> {
 #[derive(Debug, Default)]
 pub(super) struct SensitiveStrings<'j>(BTreeSet<&'j str>);
 
-/// The copy of a value.
+/// A copy of a Terraform value with its sensitive parts removed.
 pub(super) struct RedactedCopy {
     /// The value without its sensitive parts, or `None` if nothing is left or it is not set.
     pub(super) node: Option<YamlNode>,
@@ -78,7 +78,8 @@ impl<'j> SensitiveStrings<'j> {
         if value.masks.is_empty() {
             return;
         }
-        let text = value.raw.as_str().filter(|text| value.is_sensitive() && text.len() >= EQUAL_MIN_BYTES);
+        let text =
+            value.raw.as_str().filter(|text| value.is_sensitive() && text.len() >= MIN_SECRET_BYTES_FOR_EXACT_MATCH);
         self.0.extend(text);
         value
             .items()
@@ -87,7 +88,8 @@ impl<'j> SensitiveStrings<'j> {
     }
 
     fn any_appears_in(&self, text: &str) -> bool {
-        self.0.contains(text) || self.0.iter().any(|it| it.len() >= CONTAINED_MIN_BYTES && text.contains(it))
+        self.0.contains(text)
+            || self.0.iter().any(|it| it.len() >= MIN_SECRET_BYTES_FOR_SUBSTRING_MATCH && text.contains(it))
     }
 
     /// Copies `value` without its sensitive parts. Every part of the copy is located at `line`.

@@ -10,20 +10,23 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::attributes::{ManagedServiceSchema, REQUESTED_VERSION, RUNNING_VERSION, SERVICES, SUBNET_ATTRIBUTES};
+use super::attributes::{
+    MANAGED_KUBERNETES_SERVICES, ManagedServiceSchema, REQUESTED_VERSION_ATTRIBUTES, RUNNING_VERSION_ATTRIBUTES,
+    SUBNET_ATTRIBUTES,
+};
 use super::sensitive::{MaskedJson, SensitiveStrings};
-use super::{API_GROUP, GKE_CLUSTER};
-use crate::base::CollectMap;
+use super::{GKE_CLUSTER_TF_TYPE, TERRAFORM_PSEUDO_API_GROUP};
+use crate::base::CollectBTreeMap;
 use crate::config::code as config_code;
 use crate::import::message::{Message, code};
 use crate::import::tree::{YamlNode, YamlValue};
 
 /// The node pool that GKE creates with a cluster.
-const GKE_DEFAULT_POOL: &str = "default-pool";
+const GKE_DEFAULT_POOL_NAME: &str = "default-pool";
 
-/// The result of reading a state or a plan.
+/// The documents and messages parsed from `terraform show -json` output for a state or a plan.
 #[derive(Debug, Default)]
-pub(super) struct ParsedShowOutput {
+pub(super) struct ParsedTerraformShowOutput {
     pub(super) documents: Vec<YamlNode>,
     pub(super) messages: Vec<Message>,
 }
@@ -36,14 +39,14 @@ struct Resource<'j> {
     is_managed: bool,
     /// The attributes in a state, or those after a plan is applied.
     values: MaskedJson<'j>,
-    /// The attributes before a plan is applied.
-    before: Option<MaskedJson<'j>>,
+    /// The Terraform resource's attributes before the plan is applied.
+    values_before_apply: Option<MaskedJson<'j>>,
 }
 
 impl<'j> Resource<'j> {
     /// Looks up an attribute. If a plan does not know its value yet, returns the value before the plan.
     fn attribute(&self, path: &str) -> Option<MaskedJson<'j>> {
-        self.values.get(path).or_else(|| self.before.as_ref()?.get(path))
+        self.values.get(path).or_else(|| self.values_before_apply.as_ref()?.get(path))
     }
 
     /// The text of an attribute, which may be sensitive. Only for comparisons.
@@ -55,7 +58,8 @@ impl<'j> Resource<'j> {
         self.attribute(path).is_some_and(|value| value.raw.as_bool() == Some(true))
     }
 
-    /// The number of leading parts that two addresses share, which tells how close their modules are.
+    /// The number of leading dot-separated parts that two Terraform resource addresses share. More means closer
+    /// modules.
     fn common_address_prefix_len(&self, other: &Resource<'_>) -> usize {
         self.address.split('.').zip(other.address.split('.')).take_while(|(own, other)| own == other).count()
     }
@@ -63,11 +67,11 @@ impl<'j> Resource<'j> {
 
 /// Whether a document was made from a Terraform resource.
 pub(super) fn is_terraform_resource(document: &YamlNode) -> bool {
-    document.child("apiVersion").and_then(YamlNode::text).is_some_and(|api| api.starts_with(API_GROUP))
+    document.child("apiVersion").and_then(YamlNode::text).is_some_and(|api| api.starts_with(TERRAFORM_PSEUDO_API_GROUP))
 }
 
 /// Reads the output of `terraform show -json`. No message quotes a value of the input.
-pub(super) fn parse_show_json(name: &str, text: &str) -> Result<ParsedShowOutput, Message> {
+pub(super) fn parse_show_json(name: &str, text: &str) -> Result<ParsedTerraformShowOutput, Message> {
     let root: Value = serde_json::from_str(text).map_err(|error| {
         let problem = if error.is_eof() { "ends too early" } else { "is not valid JSON" };
         let place = format!("{name}:{}:{}", error.line(), error.column());
@@ -80,21 +84,26 @@ pub(super) fn parse_show_json(name: &str, text: &str) -> Result<ParsedShowOutput
         return Err(Message::error(code::TERRAFORM, name, text).with_help(help));
     }
     let (resources, secrets) = resources_and_secrets(&root);
-    let mut reader =
-        ShowOutputReader { name, text, resources: &resources, secrets, shown: ParsedShowOutput::default() };
-    for service in &SERVICES {
+    let mut reader = TerraformShowReader {
+        file_name: name,
+        text,
+        resources: &resources,
+        secrets,
+        output: ParsedTerraformShowOutput::default(),
+    };
+    for service in &MANAGED_KUBERNETES_SERVICES {
         reader.read_clusters_and_pools(service);
         reader.warn_about_planned_deletions(&root, service);
     }
     reader.report_self_managed_nodes();
-    Ok(reader.shown)
+    Ok(reader.output)
 }
 
 fn json_array_items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 
-/// The resources of a module and of all modules below it.
+/// Returns the resources of a Terraform module and of all its descendant modules.
 fn module_resources(module: &Value) -> Vec<&Value> {
     json_array_items(&module["resources"])
         .chain(json_array_items(&module["child_modules"]).flat_map(module_resources))
@@ -146,7 +155,7 @@ fn resources_and_secrets(root: &Value) -> (Vec<Resource<'_>>, SensitiveStrings<'
             resource_type: resource["type"].as_str().unwrap_or_default(),
             is_managed: resource["mode"] != "data" && resource.get("deposed_key").is_none(),
             values,
-            before: before.get(address_of(resource)).cloned(),
+            values_before_apply: before.get(address_of(resource)).cloned(),
         });
     }
     (resources, secrets)
@@ -163,24 +172,24 @@ fn pools_defined_in_cluster<'j>(
         return Vec::new();
     };
     let listed = |list: Option<MaskedJson<'j>>| list.map_or_else(Vec::new, |list| list.items().collect());
-    let old = listed(cluster.before.as_ref().and_then(|before| before.get(block)));
+    let old = listed(cluster.values_before_apply.as_ref().and_then(|before| before.get(block)));
     let pool = |(index, values): (usize, MaskedJson<'j>)| Resource {
         address: format!("{}.{block}[{index}]", cluster.address),
         resource_type: service.pool_type,
         is_managed: true,
-        before: old.iter().find(|old| old.raw["name"] == values.raw["name"]).cloned(),
+        values_before_apply: old.iter().find(|old| old.raw["name"] == values.raw["name"]).cloned(),
         values,
     };
     let mut pools: Vec<Resource<'j>> = listed(cluster.attribute(block)).into_iter().enumerate().map(pool).collect();
     pools.retain(|pool| {
         let name = pool.unredacted_text("name");
-        let is_removed = cluster.is_true_at("remove_default_node_pool") && name == Some(GKE_DEFAULT_POOL);
+        let is_removed = cluster.is_true_at("remove_default_node_pool") && name == Some(GKE_DEFAULT_POOL_NAME);
         !is_removed && !standalone_pools.iter().any(|other| name.is_some() && other.unredacted_text("name") == name)
     });
     // A GKE cluster that does not exist yet describes its default pool with its own attributes.
-    let is_new = cluster.resource_type == GKE_CLUSTER && cluster.attribute(block).is_none();
+    let is_new = cluster.resource_type == GKE_CLUSTER_TF_TYPE && cluster.attribute(block).is_none();
     if is_new && !cluster.is_true_at("remove_default_node_pool") {
-        let address = format!("{}.{GKE_DEFAULT_POOL}", cluster.address);
+        let address = format!("{}.{GKE_DEFAULT_POOL_NAME}", cluster.address);
         pools.push(Resource { address, resource_type: service.pool_type, ..cluster.clone() });
     }
     pools
@@ -201,16 +210,16 @@ fn find_cluster_of_pool<'r, 'j>(
 
 type YamlMapEntries = Vec<(Box<str>, YamlNode)>;
 
-/// Builds the documents and messages of one file.
-struct ShowOutputReader<'r, 'j> {
-    name: &'r str,
+/// Converts one file of `terraform show -json` output into documents and messages.
+struct TerraformShowReader<'r, 'j> {
+    file_name: &'r str,
     text: &'r str,
     resources: &'r [Resource<'j>],
     secrets: SensitiveStrings<'j>,
-    shown: ParsedShowOutput,
+    output: ParsedTerraformShowOutput,
 }
 
-impl<'r, 'j> ShowOutputReader<'r, 'j> {
+impl<'r, 'j> TerraformShowReader<'r, 'j> {
     fn managed_resources_of_type(&self, resource_type: &str) -> Vec<&'r Resource<'j>> {
         self.resources.iter().filter(|it| it.is_managed && it.resource_type == resource_type).collect()
     }
@@ -222,8 +231,8 @@ impl<'r, 'j> ShowOutputReader<'r, 'j> {
     }
 
     fn warn(&mut self, line: u32, text: String, help: &str) {
-        let warning = Message::warning(code::TERRAFORM, format!("{}:{line}", self.name), text);
-        self.shown.messages.push(warning.with_help(help));
+        let warning = Message::warning(code::TERRAFORM, format!("{}:{line}", self.file_name), text);
+        self.output.messages.push(warning.with_help(help));
     }
 
     fn read_clusters_and_pools(&mut self, service: &'static ManagedServiceSchema) {
@@ -259,21 +268,21 @@ impl<'r, 'j> ShowOutputReader<'r, 'j> {
         let text = |text: &str| YamlNode { line, value: YamlValue::Scalar { text: text.into(), quoted: true } };
         let map = |entries: YamlMapEntries| YamlNode { line, value: YamlValue::Map(entries) };
         let mut entries: YamlMapEntries = vec![
-            ("apiVersion".into(), text(&format!("{API_GROUP}/v1"))),
+            ("apiVersion".into(), text(&format!("{TERRAFORM_PSEUDO_API_GROUP}/v1"))),
             ("kind".into(), text(resource.resource_type)),
             ("metadata".into(), map(vec![("name".into(), text(&resource.address))])),
             ("values".into(), map(self.copy_attributes(resource, attributes, line))),
         ];
         entries.extend(cluster.map(|address| ("cluster".into(), text(address))));
         entries.extend(self.current_and_target_versions(resource, line));
-        if let Some(subnet) = self.subnet_of(resource) {
+        if let Some(subnet) = self.azure_subnet_of_pool(resource) {
             entries.push(("subnet".into(), map(self.copy_attributes(subnet, SUBNET_ATTRIBUTES, line))));
         }
-        self.shown.documents.push(map(entries));
+        self.output.documents.push(map(entries));
     }
 
-    /// The Azure subnet of an AKS node pool's nodes, if the file has it.
-    /// Reports node pools that name more clusters than the file describes, because they would be simulated as one.
+    /// Warns if the node pools refer to more clusters than the Terraform file describes, because they would be
+    /// simulated as one cluster.
     fn warn_if_pools_span_clusters(
         &mut self,
         service: &ManagedServiceSchema,
@@ -289,7 +298,7 @@ impl<'r, 'j> ShowOutputReader<'r, 'j> {
         }
     }
 
-    fn subnet_of(&self, pool: &Resource<'j>) -> Option<&'r Resource<'j>> {
+    fn azure_subnet_of_pool(&self, pool: &Resource<'j>) -> Option<&'r Resource<'j>> {
         let id = pool.unredacted_text("vnet_subnet_id")?;
         let mut subnets = self.resources.iter().filter(|it| it.resource_type == "azurerm_subnet");
         subnets.find(|subnet| subnet.unredacted_text("id").is_some_and(|own| own.eq_ignore_ascii_case(id)))
@@ -298,8 +307,8 @@ impl<'r, 'j> ShowOutputReader<'r, 'j> {
     /// Copies the attributes that are set, and warns about those that matter but are sensitive.
     fn copy_attributes(&mut self, resource: &Resource<'j>, attributes: &str, line: u32) -> YamlMapEntries {
         let (mut entries, mut withheld) = (YamlMapEntries::new(), Vec::new());
-        // A pool's name connects its settings with its Nodes. Other names are only labels.
-        let is_pool = SERVICES.iter().any(|service| service.pool_type == resource.resource_type);
+        // A node pool's name is needed to match its settings to its Nodes. Other resources' names are only for display.
+        let is_pool = MANAGED_KUBERNETES_SERVICES.iter().any(|service| service.pool_type == resource.resource_type);
         for path in attributes.split_whitespace() {
             let Some(value) = resource.attribute(path).filter(|value| *value.raw != "") else { continue };
             let copied = self.secrets.redacted_copy(&value, line);
@@ -313,14 +322,16 @@ impl<'r, 'j> ShowOutputReader<'r, 'j> {
     fn current_and_target_versions(&mut self, resource: &Resource<'j>, line: u32) -> YamlMapEntries {
         let text_at =
             |values: &MaskedJson<'j>, path: &str| values.get(path).filter(|it| it.raw.is_string() && *it.raw != "");
-        let old = resource.before.as_ref().unwrap_or(&resource.values);
-        let running = RUNNING_VERSION.split(' ').find_map(|path| Some((path, text_at(old, path)?)));
+        let old = resource.values_before_apply.as_ref().unwrap_or(&resource.values);
+        let running = RUNNING_VERSION_ATTRIBUTES.split(' ').find_map(|path| Some((path, text_at(old, path)?)));
         let changed = |path| {
             let new = text_at(&resource.values, path)?;
             text_at(old, path).is_none_or(|old| old.raw != new.raw).then_some((path, new))
         };
         let mut entries = YamlMapEntries::new();
-        for (key, found) in [("version", running), ("target", REQUESTED_VERSION.split(' ').find_map(changed))] {
+        for (key, found) in
+            [("version", running), ("target", REQUESTED_VERSION_ATTRIBUTES.split(' ').find_map(changed))]
+        {
             let Some((path, value)) = found else { continue };
             match self.secrets.redacted_copy(&value, line).node {
                 Some(node) => entries.push((key.into(), node)),

@@ -2,9 +2,9 @@
 
 use super::*;
 
-const INTERNAL_CLIENTS: &str = "{ from = \"pool:clients\", rps = 10 }";
-const EXTERNAL_CLIENTS: &str = "{ from = \"outside\", rps = 10 }";
-const AWS: &str = "service.beta.kubernetes.io/aws-load-balancer";
+const INTERNAL_CLIENTS_TOML: &str = "{ from = \"pool:clients\", rps = 10 }";
+const EXTERNAL_CLIENTS_TOML: &str = "{ from = \"outside\", rps = 10 }";
+const AWS_LB_ANNOTATION_STEM: &str = "service.beta.kubernetes.io/aws-load-balancer";
 
 /// Returns the manifest of a Deployment `name` with one container of this image.
 fn deployment_manifest_named(name: &str, image: &str) -> String {
@@ -27,20 +27,24 @@ fn ingress_manifest(annotations: &str, spec: &str) -> String {
 }
 
 fn gateway_and_route_manifests(gateway_class: &str) -> String {
-    const API: &str = "gateway.networking.k8s.io/v1";
-    flow_style_manifest(API, "Gateway", "name: edge", &format!("spec: {{gatewayClassName: {gateway_class}}}"))
-        + &flow_style_manifest(
-            API,
-            "HTTPRoute",
-            "name: r",
-            "spec: {parentRefs: [{name: edge}], rules: [{backendRefs: [{name: web}]}]}",
-        )
+    const GATEWAY_API_VERSION: &str = "gateway.networking.k8s.io/v1";
+    flow_style_manifest(
+        GATEWAY_API_VERSION,
+        "Gateway",
+        "name: edge",
+        &format!("spec: {{gatewayClassName: {gateway_class}}}"),
+    ) + &flow_style_manifest(
+        GATEWAY_API_VERSION,
+        "HTTPRoute",
+        "name: r",
+        "spec: {parentRefs: [{name: edge}], rules: [{backendRefs: [{name: web}]}]}",
+    )
 }
 
 /// The `load_balancer` scenario lines of `web`, given these objects beside its Deployment.
 fn imported_load_balancer_lines(manifests: &[&str]) -> String {
     let found = import_yaml_text(&(deployment_yaml("", "") + &manifests.concat()));
-    let rows = found.tables.iter().filter(|table| table.header == "[app.web]").flat_map(|table| &table.rows);
+    let rows = found.tables.iter().filter(|table| table.header == "[app.web]").flat_map(|table| &table.lines);
     let rows = rows.filter_map(|row| Some(format!("{}={}", row.key.strip_prefix("load_balancer.")?, row.value)));
     rows.collect::<Vec<_>>().join(" ").replace('"', "")
 }
@@ -51,10 +55,10 @@ fn cluster_ip_workload_gets_internal_clients_even_if_another_one_is_exposed() {
         + &service_yaml(", type: LoadBalancer").replace("web", "front");
     assert_eq!(
         imported_web_value(&(deployment_yaml("", "") + &service_yaml("") + &front), "traffic.users"),
-        INTERNAL_CLIENTS
+        INTERNAL_CLIENTS_TOML
     );
     let port = service_yaml(", ports: [{name: healthcare, port: 80}]");
-    assert_eq!(imported_web_value(&(deployment_yaml("", "") + &port), "traffic.users"), INTERNAL_CLIENTS);
+    assert_eq!(imported_web_value(&(deployment_yaml("", "") + &port), "traffic.users"), INTERNAL_CLIENTS_TOML);
 }
 
 #[test]
@@ -73,7 +77,7 @@ fn services_that_only_the_api_server_calls_get_no_clients() {
         let users =
             |ports| imported_web_value(&(deployment_yaml("", "") + &service_yaml(ports) + &caller), "traffic.users");
         assert_eq!(users(", ports: [{port: 443}, {name: http-metrics, port: 9090}]"), "unset");
-        assert_eq!(users(", ports: [{port: 443}, {name: http, port: 80}]"), INTERNAL_CLIENTS);
+        assert_eq!(users(", ports: [{port: 443}, {name: http, port: 80}]"), INTERNAL_CLIENTS_TOML);
     }
 }
 
@@ -104,20 +108,20 @@ fn coredns_gets_clients_and_its_lameduck_but_other_add_ons_get_no_clients() {
     let dns = system("registry.k8s.io/coredns/coredns:v1.12.0", critical);
     assert_eq!(
         [imported_web_value(&dns, "traffic.users"), imported_web_value(&dns, "lameduck")],
-        [INTERNAL_CLIENTS, "\"5s\""]
+        [INTERNAL_CLIENTS_TOML, "\"5s\""]
     );
     assert_eq!(imported_web_value(&system("agent", critical), "traffic.users"), "unset");
-    assert_eq!(imported_web_value(&system("registry", ""), "traffic.users"), INTERNAL_CLIENTS);
+    assert_eq!(imported_web_value(&system("registry", ""), "traffic.users"), INTERNAL_CLIENTS_TOML);
 }
 
 #[test]
 fn a_daemon_set_gets_clients_unless_it_serves_only_its_node() {
     let users =
         |pod, spec| imported_web_value(&(workload_yaml("DaemonSet", pod, "") + &service_yaml(spec)), "traffic.users");
-    assert_eq!(users("", ""), INTERNAL_CLIENTS);
+    assert_eq!(users("", ""), INTERNAL_CLIENTS_TOML);
     assert_eq!(users("", ", internalTrafficPolicy: Local"), "unset");
     assert_eq!(users("volumes: [{name: logs, hostPath: {path: /var/log}}]", ""), "unset");
-    assert_eq!(users("hostNetwork: true", ", type: LoadBalancer"), EXTERNAL_CLIENTS);
+    assert_eq!(users("hostNetwork: true", ", type: LoadBalancer"), EXTERNAL_CLIENTS_TOML);
 }
 
 #[test]
@@ -135,8 +139,8 @@ fn headless_stateful_set_gets_clients_unless_a_pdb_keeps_a_pod_ready() {
         )
     };
     assert_eq!(users("StatefulSet", "maxUnavailable: 1"), "unset");
-    assert_eq!(users("StatefulSet", "maxUnavailable: 70%"), INTERNAL_CLIENTS);
-    assert_eq!(users("Deployment", "maxUnavailable: 1"), INTERNAL_CLIENTS);
+    assert_eq!(users("StatefulSet", "maxUnavailable: 70%"), INTERNAL_CLIENTS_TOML);
+    assert_eq!(users("Deployment", "maxUnavailable: 1"), INTERNAL_CLIENTS_TOML);
 }
 
 #[test]
@@ -146,7 +150,7 @@ fn an_application_with_an_envoy_sidecar_is_not_an_ingress_controller() {
             + &service_yaml(", type: LoadBalancer");
     assert_eq!(
         [imported_web_value(&text, "traffic.users"), imported_web_value(&text, "router")],
-        [EXTERNAL_CLIENTS, "unset"]
+        [EXTERNAL_CLIENTS_TOML, "unset"]
     );
 }
 
@@ -156,7 +160,7 @@ fn requests_pass_through_a_gateway_proxy_but_not_its_controller() {
         + &service_yaml("")
         + &gateway_and_route_manifests("envoy")
         + &deployment_manifest_named("envoy-gateway", "envoyproxy/gateway:v1.5.0");
-    assert_eq!(imported_web_value(&text, "traffic.users"), EXTERNAL_CLIENTS);
+    assert_eq!(imported_web_value(&text, "traffic.users"), EXTERNAL_CLIENTS_TOML);
     let owner = "labels: {gateway.envoyproxy.io/owning-gateway-name: edge, ";
     let proxy = deployment_manifest_named("proxy", "envoyproxy/envoy:v1.35").replace("labels: {", owner);
     assert_eq!(
@@ -230,18 +234,18 @@ fn aws_service_health_checks_draining_and_readiness_gates_are_imported() {
     assert_eq!(of(String::new(), "loadBalancerClass: eks.amazonaws.com/nlb", ""), "preset=nlb-ip");
     assert_eq!(of(String::new(), "loadBalancerClass: service.k8s.aws/nlb", ""), "preset=nlb interval=10s");
     assert_eq!(
-        of(format!("{AWS}-type: nlb"), "externalTrafficPolicy: Local", ""),
+        of(format!("{AWS_LB_ANNOTATION_STEM}-type: nlb"), "externalTrafficPolicy: Local", ""),
         "preset=nlb-local external_traffic_policy=Local"
     );
     let classic = format!(
-        "{AWS}-healthcheck-unhealthy-threshold: '2', {AWS}-connection-draining-enabled: 'true', \
-         {AWS}-connection-draining-timeout: '60'"
+        "{AWS_LB_ANNOTATION_STEM}-healthcheck-unhealthy-threshold: '2', {AWS_LB_ANNOTATION_STEM}-connection-draining-enabled: 'true', \
+         {AWS_LB_ANNOTATION_STEM}-connection-draining-timeout: '60'"
     );
     assert_eq!(of(classic, "", ""), "preset=elb-classic unhealthy_threshold=2 on_down=keep draining=60s");
     let gated = "---\n{apiVersion: v1, kind: Namespace, metadata: {name: default, \
         labels: {elbv2.k8s.aws/pod-readiness-gate-inject: enabled}}}\n";
-    assert_eq!(of(format!("{AWS}-type: nlb-ip"), "", gated), "preset=nlb-ip readiness_gate=true");
-    assert_eq!(of(format!("{AWS}-type: nlb"), "", gated), "preset=nlb");
+    assert_eq!(of(format!("{AWS_LB_ANNOTATION_STEM}-type: nlb-ip"), "", gated), "preset=nlb-ip readiness_gate=true");
+    assert_eq!(of(format!("{AWS_LB_ANNOTATION_STEM}-type: nlb"), "", gated), "preset=nlb");
 }
 
 #[test]

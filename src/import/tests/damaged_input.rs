@@ -5,7 +5,7 @@ use std::path::Path;
 use super::*;
 use crate::import::{Pattern, code};
 
-const WEB: &str = "\
+const WEB_DEPLOYMENT_YAML: &str = "\
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -26,7 +26,7 @@ spec:
           requests: {cpu: 500m, memory: 256Mi}
 ";
 
-const PDB: &str = "\
+const BLOCKING_PDB_YAML: &str = "\
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -38,7 +38,7 @@ spec:
       app: web
 ";
 
-const WEB_PATCH: &str = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web}\n\
+const WEB_DEPLOYMENT_PATCH_YAML: &str = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web}\n\
                          spec: {replicas: 9, template: {spec: {containers: [{name: web}]}}}\n";
 
 fn write_files(root: &Path, files: &[(&str, &[u8])]) {
@@ -65,7 +65,9 @@ fn import_temp_folder_with(files: &[(&str, &str)]) -> Result<Imported, String> {
 
 /// The error for a directory with an intact workload and the given file.
 fn import_error_for_file_text(text: &str) -> String {
-    import_temp_folder_with(&[("web.yaml", WEB), ("x.yaml", text)]).err().unwrap_or_else(|| panic!("accepted:\n{text}"))
+    import_temp_folder_with(&[("web.yaml", WEB_DEPLOYMENT_YAML), ("x.yaml", text)])
+        .err()
+        .unwrap_or_else(|| panic!("accepted:\n{text}"))
 }
 
 fn unrendered_warning_count(imported: &Imported) -> usize {
@@ -78,7 +80,7 @@ fn imported_web_replicas(imported: &Imported) -> Option<String> {
 
 #[test]
 fn conflicting_definitions_are_rejected_with_both_locations() {
-    let error = import_error_for_file_text(&WEB.replace("replicas: 3", "replicas: 1"));
+    let error = import_error_for_file_text(&WEB_DEPLOYMENT_YAML.replace("replicas: 3", "replicas: 1"));
     assert!(error.starts_with("x.yaml:1: error[E0104]: Deployment web has a different definition at web.yaml:1"));
 }
 
@@ -86,7 +88,12 @@ fn conflicting_definitions_are_rejected_with_both_locations() {
 fn identical_copies_in_any_format_are_merged() {
     let json = r#"{"apiVersion": "policy/v1", "kind": "PodDisruptionBudgetList", "items": [{"metadata": {"name": "web",
         "namespace": "default"}, "spec": {"selector": {"matchLabels": {"app": "web"}}, "maxUnavailable": 0}}]}"#;
-    let found = import_temp_folder_with(&[("a.yaml", WEB), ("b.yaml", WEB), ("c.yaml", PDB), ("d.json", json)]);
+    let found = import_temp_folder_with(&[
+        ("a.yaml", WEB_DEPLOYMENT_YAML),
+        ("b.yaml", WEB_DEPLOYMENT_YAML),
+        ("c.yaml", BLOCKING_PDB_YAML),
+        ("d.json", json),
+    ]);
     assert_eq!(found.map(|found| found.objects), Ok(2));
 }
 
@@ -94,21 +101,27 @@ fn identical_copies_in_any_format_are_merged() {
 fn a_damaged_manifest_in_a_directory_is_refused_at_its_line() {
     let list = "apiVersion: v1\nitems:\n- {apiVersion: v1, kind: Node, metadata: {name: a}}\n";
     for (text, line) in [
-        (PDB.replace("  maxUnavailable", "\tmaxUnavailable"), 6),
-        (PDB.replace("    matchLabels", "    \tmatchLabels"), 8),
-        (PDB.replace("kind:", "Kind:"), 1),
-        (PDB.replace("apiVersion: policy/v1\n", ""), 1),
-        (PDB.replace("policy/v1", "v1"), 1),
-        (PDB.replace("Budget", "Budge"), 1),
-        (PDB.replace("metadata:", "apiVersion: policy/v1\nmetadata:"), 1),
-        (PDB.replace("  selector:", "---\n  selector:"), 8),
-        (PDB.replace("spec:\n", "spec:\n<<<<<<< HEAD\n"), 6),
-        (format!("{PDB}Error from server (Forbidden): nodes is forbidden\n"), 10),
-        (format!("{PDB}---\napiVer"), 11),
-        (format!("{PDB}{{\n \"apiVersion\": \"policy/v1\","), 10),
+        (BLOCKING_PDB_YAML.replace("  maxUnavailable", "\tmaxUnavailable"), 6),
+        (BLOCKING_PDB_YAML.replace("    matchLabels", "    \tmatchLabels"), 8),
+        (BLOCKING_PDB_YAML.replace("kind:", "Kind:"), 1),
+        (BLOCKING_PDB_YAML.replace("apiVersion: policy/v1\n", ""), 1),
+        (BLOCKING_PDB_YAML.replace("policy/v1", "v1"), 1),
+        (BLOCKING_PDB_YAML.replace("Budget", "Budge"), 1),
+        (BLOCKING_PDB_YAML.replace("metadata:", "apiVersion: policy/v1\nmetadata:"), 1),
+        (BLOCKING_PDB_YAML.replace("  selector:", "---\n  selector:"), 8),
+        (BLOCKING_PDB_YAML.replace("spec:\n", "spec:\n<<<<<<< HEAD\n"), 6),
+        (format!("{BLOCKING_PDB_YAML}Error from server (Forbidden): nodes is forbidden\n"), 10),
+        (format!("{BLOCKING_PDB_YAML}---\napiVer"), 11),
+        (format!("{BLOCKING_PDB_YAML}{{\n \"apiVersion\": \"policy/v1\","), 10),
         (list.to_owned(), 1),
         ("Error from server (Forbidden): nodes is forbidden\n".to_owned(), 1),
-        (format!("{}\tx: 1\n", PDB.replace("name: web", "name: web\n  note: |\n    {{ $labels.pod }}")), 11),
+        (
+            format!(
+                "{}\tx: 1\n",
+                BLOCKING_PDB_YAML.replace("name: web", "name: web\n  note: |\n    {{ $labels.pod }}")
+            ),
+            11,
+        ),
     ] {
         let error = import_error_for_file_text(&text);
         assert!(error.starts_with(&format!("x.yaml:{line}:")) && error.contains("error["), "{text}\n{error}");
@@ -117,12 +130,15 @@ fn a_damaged_manifest_in_a_directory_is_refused_at_its_line() {
 
 #[test]
 fn every_truncation_before_the_last_value_is_refused() {
-    let workload = WEB.replace("name: web\nspec", "name: api\nspec");
+    let workload = WEB_DEPLOYMENT_YAML.replace("name: web\nspec", "name: api\nspec");
     let service = "apiVersion: v1\nkind: Service\nmetadata:\n  name: web\nspec:\n  selector:\n    app: web\n  ports:\n  - port: 80";
-    for (text, last_value) in
-        [(PDB, PDB.rfind("web")), (&workload, workload.find("nginx")), (service, service.find("80"))]
-    {
-        // Skip the one prefix that is a valid PodDisruptionBudget, which has no selector.
+    for (text, last_value) in [
+        (BLOCKING_PDB_YAML, BLOCKING_PDB_YAML.rfind("web")),
+        (&workload, workload.find("nginx")),
+        (service, service.find("80")),
+    ] {
+        // Truncate the manifest at every length, except the one that leaves a valid PodDisruptionBudget without a
+        // selector.
         let lengths = 1..=last_value.expect("the value is in the text");
         for length in lengths.filter(|length| !text[..*length].ends_with("maxUnavailable: 0\n")) {
             assert!(import_error_for_file_text(&text[..length]).starts_with("x.yaml:"), "{}", &text[..length]);
@@ -132,31 +148,36 @@ fn every_truncation_before_the_last_value_is_refused() {
 
 #[test]
 fn valid_pdb_without_a_selector_is_not_mistaken_for_a_truncated_one() {
-    let pdb = &PDB[..PDB.find("  selector").expect("it has a selector")];
-    assert_eq!(import_temp_folder_with(&[("web.yaml", WEB), ("pdb.yaml", pdb)]).map(|found| found.objects), Ok(2));
+    let pdb = &BLOCKING_PDB_YAML[..BLOCKING_PDB_YAML.find("  selector").expect("it has a selector")];
+    assert_eq!(
+        import_temp_folder_with(&[("web.yaml", WEB_DEPLOYMENT_YAML), ("pdb.yaml", pdb)]).map(|found| found.objects),
+        Ok(2)
+    );
 }
 
 #[test]
 fn unreadable_values_are_refused_without_being_quoted() {
     for (good, bad, line) in [("500m", "${CPU}", 18), ("256Mi", "256MB", 18), ("45", "45s", 13), (": 3", ": many", 6)] {
-        let text = WEB.replace("{cpu: 500m, memory: 256Mi}", "{cpu: '500m', memory: 256Mi}").replace(good, bad);
+        let text = WEB_DEPLOYMENT_YAML
+            .replace("{cpu: 500m, memory: 256Mi}", "{cpu: '500m', memory: 256Mi}")
+            .replace(good, bad);
         let error = import_temp_folder_with(&[("web.yaml", &text)]).expect_err(bad);
         assert!(error.starts_with(&format!("web.yaml:{line}: error[E0305]")) && !error.contains(bad), "{error}");
     }
     assert!(
-        import_error_for_file_text(&PDB.replace(": 0", ": 150%"))
+        import_error_for_file_text(&BLOCKING_PDB_YAML.replace(": 0", ": 150%"))
             .starts_with("x.yaml:6: error[E0305]: `maxUnavailable`")
     );
     assert_eq!(
-        scenario_value(&import_yaml_text(&WEB.replace("500m", "5e-1")), "[app.web]", "cpu").as_deref(),
+        scenario_value(&import_yaml_text(&WEB_DEPLOYMENT_YAML.replace("500m", "5e-1")), "[app.web]", "cpu").as_deref(),
         Some("500")
     );
-    assert_eq!(unrendered_warning_count(&import_yaml_text(&WEB.replace(": 3", ": ${REPLICAS}"))), 1);
+    assert_eq!(unrendered_warning_count(&import_yaml_text(&WEB_DEPLOYMENT_YAML.replace(": 3", ": ${REPLICAS}"))), 1);
 }
 
 #[test]
 fn small_requests_are_written_with_their_unit() {
-    let scenario = import_yaml_text(&WEB.replace("500m", "5m").replace("256Mi", "8Mi")).scenario;
+    let scenario = import_yaml_text(&WEB_DEPLOYMENT_YAML.replace("500m", "5m").replace("256Mi", "8Mi")).scenario;
     assert!(scenario.contains("cpu = \"5m\"") && scenario.contains("memory = \"8Mi\""), "{scenario}");
 }
 
@@ -165,22 +186,22 @@ fn kustomize_patches_and_overlays_are_reported_as_unrendered() {
     let overlay = "resources: [../base, pdb.yaml]\npatches: [{path: web.yaml}]\n";
     let found = import_temp_folder_with(&[
         ("base/kustomization.yaml", "resources: [web.yaml]\n"),
-        ("base/web.yaml", WEB),
+        ("base/web.yaml", WEB_DEPLOYMENT_YAML),
         ("prod/kustomization.yaml", overlay),
-        ("prod/pdb.yaml", PDB),
-        ("prod/web.yaml", &WEB.replace("replicas: 3", "replicas: 9")),
+        ("prod/pdb.yaml", BLOCKING_PDB_YAML),
+        ("prod/web.yaml", &WEB_DEPLOYMENT_YAML.replace("replicas: 3", "replicas: 9")),
         ("staging/kustomization.yaml", overlay),
-        ("staging/pdb.yaml", &PDB.replace(": 0", ": 1")),
-        ("staging/web.yaml", WEB_PATCH),
+        ("staging/pdb.yaml", &BLOCKING_PDB_YAML.replace(": 0", ": 1")),
+        ("staging/web.yaml", WEB_DEPLOYMENT_PATCH_YAML),
     ])
     .expect("overlays are not duplicates");
     assert_eq!((unrendered_warning_count(&found), imported_web_replicas(&found).as_deref()), (2, Some("3")));
 
-    let found =
-        import_temp_folder_with(&[("web.yaml", WEB), ("z.yaml", WEB_PATCH)]).expect("a patch is not a duplicate");
+    let found = import_temp_folder_with(&[("web.yaml", WEB_DEPLOYMENT_YAML), ("z.yaml", WEB_DEPLOYMENT_PATCH_YAML)])
+        .expect("a patch is not a duplicate");
     assert_eq!((unrendered_warning_count(&found), imported_web_replicas(&found).as_deref()), (1, Some("3")));
 
-    let truncated = &PDB[..PDB.find("    matchLabels").expect("it has a selector")];
+    let truncated = &BLOCKING_PDB_YAML[..BLOCKING_PDB_YAML.find("    matchLabels").expect("it has a selector")];
     let files = [("kustomization.yaml", "namespace: a\nresources: [pdb.yaml]\n"), ("pdb.yaml", truncated)];
     assert!(import_temp_folder_with(&files).is_err_and(|error| error.contains("pdb.yaml:1: error[E0305]")));
 }
@@ -188,7 +209,7 @@ fn kustomize_patches_and_overlays_are_reported_as_unrendered() {
 #[test]
 fn a_kustomization_needs_a_build_unless_all_its_resources_were_read() {
     for (resources, warnings) in [("web.yaml", 0), ("web.yaml, pdb.yaml", 1), ("'https://example.org/pdb.yaml'", 1)] {
-        let files = [("web.yaml", WEB), ("kustomization.yaml", &format!("resources: [{resources}]\n"))];
+        let files = [("web.yaml", WEB_DEPLOYMENT_YAML), ("kustomization.yaml", &format!("resources: [{resources}]\n"))];
         assert_eq!(
             import_temp_folder_with(&files).map(|found| unrendered_warning_count(&found)),
             Ok(warnings),
@@ -200,12 +221,12 @@ fn a_kustomization_needs_a_build_unless_all_its_resources_were_read() {
 #[test]
 fn each_template_and_chart_gets_its_own_warning() {
     let found = import_temp_folder_with(&[
-        ("a.yaml", &PDB.replace(": 0", ": {{ .Values.max }}")),
-        ("b.yaml", &PDB.replace(": 0", ": '{{ max }}'")),
-        ("c.yaml", &format!("{PDB}{{{{- end }}}}\n")),
-        ("d.yaml", &PDB.replace("  selector:", "  {{- include \"x\" . }}\n  selector:")),
+        ("a.yaml", &BLOCKING_PDB_YAML.replace(": 0", ": {{ .Values.max }}")),
+        ("b.yaml", &BLOCKING_PDB_YAML.replace(": 0", ": '{{ max }}'")),
+        ("c.yaml", &format!("{BLOCKING_PDB_YAML}{{{{- end }}}}\n")),
+        ("d.yaml", &BLOCKING_PDB_YAML.replace("  selector:", "  {{- include \"x\" . }}\n  selector:")),
         ("chart/Chart.yaml", "name: web\n"),
-        ("web.yaml", WEB),
+        ("web.yaml", WEB_DEPLOYMENT_YAML),
     ]);
     assert_eq!(found.map(|found| (unrendered_warning_count(&found), found.objects)), Ok((5, 1)));
 }
@@ -218,7 +239,7 @@ fn files_that_are_not_manifests_are_skipped_and_counted() {
         ("playbook.yaml", "- name: {{ item }}\n"),
         ("tsconfig.json", "{ // a comment\n \"a\": [}"),
         ("values.yaml", "resources: {limits: {cpu: 1}}\nimage: a\nimage: b\n"),
-        ("web.yaml", WEB),
+        ("web.yaml", WEB_DEPLOYMENT_YAML),
     ])
     .expect("the only manifest is intact");
     assert!(found.line().contains("5 files skipped"), "{}", found.line());
@@ -227,15 +248,15 @@ fn files_that_are_not_manifests_are_skipped_and_counted() {
 
 #[test]
 fn yaml_that_kubernetes_tools_accept_is_read() {
-    let both = format!("{WEB}---\n{PDB}");
+    let both = format!("{WEB_DEPLOYMENT_YAML}---\n{BLOCKING_PDB_YAML}");
     let indent = |text: &str| text.lines().map(|line| format!("  {line}\n")).collect::<String>();
     let notes = "\nNOTES:\nCHART NAME: nginx\n\n** Be patient **\n=======\n  a: b: c\n";
     for text in [
-        format!("\n{}---\n{}", indent(WEB), indent(PDB)),
-        format!("\u{feff}{WEB}---\n\u{feff}{PDB}"),
+        format!("\n{}---\n{}", indent(WEB_DEPLOYMENT_YAML), indent(BLOCKING_PDB_YAML)),
+        format!("\u{feff}{WEB_DEPLOYMENT_YAML}---\n\u{feff}{BLOCKING_PDB_YAML}"),
         both.replace("nginx", "\"nginx\"#pinned").replace("{app: web}", "{app: web}#x"),
         format!("NAME: web\nMANIFEST:\n---\n{both}{notes}"),
-        format!("{WEB}{notes}---\n# Source: web/templates/pdb.yaml\n{PDB}"),
+        format!("{WEB_DEPLOYMENT_YAML}{notes}---\n# Source: web/templates/pdb.yaml\n{BLOCKING_PDB_YAML}"),
     ] {
         assert_eq!(
             scenario_value(&import_yaml_text(&text), "[app.web]", "pdb").as_deref(),
@@ -248,14 +269,15 @@ fn yaml_that_kubernetes_tools_accept_is_read() {
 #[test]
 fn yaml_aliases_that_multiply_a_long_string_are_rejected() {
     let aliases = |name: &str| vec![format!("*{name}"); 30].join(",");
-    let text = format!("{PDB}s: &s {}\na: &a [{}]\nb: [{}]\n", "x".repeat(4000), aliases("s"), aliases("a"));
+    let text =
+        format!("{BLOCKING_PDB_YAML}s: &s {}\na: &a [{}]\nb: [{}]\n", "x".repeat(4000), aliases("s"), aliases("a"));
     assert!(import_error_for_file_text(&text).contains("error[E0106]: YAML aliases"));
 }
 
 #[test]
 fn a_duplicate_key_that_may_be_a_secret_is_not_quoted() {
     let secret = "---\napiVersion: v1\nkind: Secret\nmetadata: {name: s}\ndata: {p:hunter2, p:hunter2}\n";
-    let messages = format!("{:?}", import_yaml_text(&format!("{WEB}{secret}")).messages);
+    let messages = format!("{:?}", import_yaml_text(&format!("{WEB_DEPLOYMENT_YAML}{secret}")).messages);
     assert!(messages.contains("duplicate key") && !messages.contains("hunter2"), "{messages}");
 }
 
@@ -263,7 +285,10 @@ fn a_duplicate_key_that_may_be_a_secret_is_not_quoted() {
 fn excluded_paths_are_not_opened() {
     let root = tempfile::tempdir().expect("a temporary directory");
     let too_deep = format!("docs/{}a.yaml", "in/".repeat(40));
-    write_files(root.path(), &[("web.yaml", WEB.as_bytes()), ("docs/a.yaml", b"apiVersion: v\xe4"), (&too_deep, b"")]);
+    write_files(
+        root.path(),
+        &[("web.yaml", WEB_DEPLOYMENT_YAML.as_bytes()), ("docs/a.yaml", b"apiVersion: v\xe4"), (&too_deep, b"")],
+    );
     assert!(import_path(root.path(), &[]).is_err());
     let exclude = ["*/docs/*".parse().expect("a pattern")];
     assert_eq!(import_path(root.path(), &exclude).map(|found| found.apps), Ok(1));
@@ -273,7 +298,7 @@ fn excluded_paths_are_not_opened() {
 #[cfg(unix)]
 fn a_dangling_link_to_a_manifest_is_refused() {
     let root = tempfile::tempdir().expect("a temporary directory");
-    write_files(root.path(), &[("web.yaml", WEB.as_bytes())]);
+    write_files(root.path(), &[("web.yaml", WEB_DEPLOYMENT_YAML.as_bytes())]);
     std::os::unix::fs::symlink("gone.yaml", root.path().join("pdb.yaml")).expect("a symbolic link");
     assert!(import_path(root.path(), &[]).is_err_and(|error| error.starts_with("pdb.yaml: error[E0101]")));
 }

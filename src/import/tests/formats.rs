@@ -6,7 +6,7 @@ fn header_key_value_triples(imported: &Imported) -> Vec<(String, String, String)
     let rows = imported
         .tables
         .iter()
-        .flat_map(|table| table.rows.iter().map(|row| (table.header.clone(), row.key.clone(), row.value.clone())));
+        .flat_map(|table| table.lines.iter().map(|row| (table.header.clone(), row.key.clone(), row.value.clone())));
     rows.collect()
 }
 

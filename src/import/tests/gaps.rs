@@ -28,7 +28,7 @@ fn insert_annotation(manifest: &str, insert_after: &str, annotation: &str) -> St
     manifest.replacen(insert_after, &format!("{insert_after}annotations: {{{annotation}}}, "), 1)
 }
 
-const NO_GAPS: [&str; 0] = [];
+const NO_GAP_IDS: [&str; 0] = [];
 
 #[test]
 fn a_pod_field_that_could_hide_a_violation_is_reported_as_not_simulated() {
@@ -53,8 +53,8 @@ fn defaults_and_harmless_values_are_not_reported() {
     let spec = ", internalTrafficPolicy: Cluster, sessionAffinity: None, publishNotReadyAddresses: false";
     let found = import_yaml_text(&(deployment_yaml(pod, "  paused: false\n") + &service_yaml(spec)));
     assert_eq!((gap_ids(&found).len(), found.counts.lost), (0, 0));
-    assert_eq!(gap_ids_after_importing(&workload_yaml("DaemonSet", "runtimeClassName: nvidia", "")), NO_GAPS);
-    assert_eq!(gap_ids_after_importing(&deployment_yaml("runtimeClassName: nvidia", "  replicas: 0\n")), NO_GAPS);
+    assert_eq!(gap_ids_after_importing(&workload_yaml("DaemonSet", "runtimeClassName: nvidia", "")), NO_GAP_IDS);
+    assert_eq!(gap_ids_after_importing(&deployment_yaml("runtimeClassName: nvidia", "  replicas: 0\n")), NO_GAP_IDS);
 }
 
 #[test]
@@ -77,9 +77,9 @@ fn unsimulated_input_keeps_its_id_across_edits_and_updates_its_location() {
 fn unsupported_service_fields_are_flagged_only_if_they_can_lose_requests() {
     let of = |kind: &str, spec: &str| gap_ids_after_importing(&(workload_yaml(kind, "", "") + &service_yaml(spec)));
     assert_eq!(of("Deployment", ", internalTrafficPolicy: Local"), ["field:default/web:internalTrafficPolicy"]);
-    assert_eq!(of("DaemonSet", ", internalTrafficPolicy: Local"), NO_GAPS);
+    assert_eq!(of("DaemonSet", ", internalTrafficPolicy: Local"), NO_GAP_IDS);
     assert_eq!(of("Deployment", ", publishNotReadyAddresses: true"), ["field:default/web:publishNotReadyAddresses"]);
-    assert_eq!(of("StatefulSet", ", publishNotReadyAddresses: true, clusterIP: None"), NO_GAPS);
+    assert_eq!(of("StatefulSet", ", publishNotReadyAddresses: true, clusterIP: None"), NO_GAP_IDS);
 }
 
 #[test]
@@ -91,8 +91,8 @@ fn annotations_are_classified_under_known_prefixes_only() {
         )
     };
     let aws = "service.beta.kubernetes.io/aws-load-balancer-";
-    assert_eq!(on_service(&format!("{aws}ssl-cert")), NO_GAPS);
-    assert_eq!(on_service("example.com/team"), NO_GAPS);
+    assert_eq!(on_service(&format!("{aws}ssl-cert")), NO_GAP_IDS);
+    assert_eq!(on_service("example.com/team"), NO_GAP_IDS);
     for name in ["target-node-labels", "new-setting"] {
         assert_eq!(on_service(&format!("{aws}{name}")), [format!("field:default/web:{aws}{name}")]);
     }
@@ -100,7 +100,7 @@ fn annotations_are_classified_under_known_prefixes_only() {
         gap_ids_after_importing(&insert_annotation(&deployment_yaml("", ""), "    metadata: {", annotation))
     };
     assert_eq!(on_pod("dapr.io/enabled: 'true'"), ["field:default/web:dapr.io/enabled"]);
-    assert_eq!(on_pod("dapr.io/enabled: 'false'"), NO_GAPS);
+    assert_eq!(on_pod("dapr.io/enabled: 'false'"), NO_GAP_IDS);
 }
 
 #[test]
@@ -147,15 +147,15 @@ fn a_custom_resource_is_reported_as_not_simulated_unless_its_pods_are_imported()
     );
     assert_eq!(
         gap_ids_after_importing(&(web.clone() + &kafka("{kafka: {replicas: 0, podTemplate: {a: b}}}"))),
-        NO_GAPS
+        NO_GAP_IDS
     );
-    assert_eq!(gap_ids_after_importing(&(web.clone() + &kafka("{topics: [a]}"))), NO_GAPS);
+    assert_eq!(gap_ids_after_importing(&(web.clone() + &kafka("{topics: [a]}"))), NO_GAP_IDS);
 
     let owned_by = |kind: &str| format!("name: bus-{kind}, ownerReferences: [{{kind: {kind}, name: bus}}]");
     let set =
         flow_style_manifest("core.strimzi.io/v1", "Set", &owned_by("Kafka").replace("bus-Kafka", "bus"), "spec: {}");
     let pod = flow_style_manifest("v1", "Pod", &owned_by("Set"), "spec: {containers: [{name: a, image: a}]}");
-    assert_eq!(gap_ids_after_importing(&(kafka("{kafka: {replicas: 3}}") + &set + &pod)), NO_GAPS);
+    assert_eq!(gap_ids_after_importing(&(kafka("{kafka: {replicas: 3}}") + &set + &pod)), NO_GAP_IDS);
 }
 
 fn ingress_manifest(backend: &str) -> String {
@@ -179,7 +179,7 @@ fn a_service_or_ingress_that_reaches_no_pod_is_reported_as_not_simulated() {
     assert!(found.scenario.contains("Ingress door reaches no pod") && !found.scenario.contains("more like it"));
     assert_eq!(
         gap_ids_after_importing(&(web.clone() + &ingress_manifest("{name: redirect, port: {name: use-annotation}}"))),
-        NO_GAPS
+        NO_GAP_IDS
     );
 
     let pod = "spec: {containers: [{name: a, image: a}]}, status: {phase: Running}";
@@ -191,7 +191,7 @@ fn a_service_or_ingress_that_reaches_no_pod_is_reported_as_not_simulated() {
     );
 
     let wanted = Wanted { selector: Some(crate::import::Selector::default()), ..Wanted::default() };
-    assert_eq!(gap_ids(&import_with_options(&manifests, &Options { wanted, ..Options::default() })), NO_GAPS);
+    assert_eq!(gap_ids(&import_with_options(&manifests, &Options { wanted, ..Options::default() })), NO_GAP_IDS);
 }
 
 #[test]
@@ -228,7 +228,7 @@ fn a_gateway_is_reported_as_not_simulated_unless_its_proxies_are_known() {
         gap_ids_after_importing(&(deployment_yaml("", "") + &service_yaml("") + &route + &gateway))
     };
     assert_eq!(of_class("envoy"), ["gateway:default/edge"]);
-    assert_eq!(of_class("gke-l7-global-external-managed"), NO_GAPS);
+    assert_eq!(of_class("gke-l7-global-external-managed"), NO_GAP_IDS);
 }
 
 #[test]
@@ -288,5 +288,5 @@ fn pods_pinned_to_a_node_outside_the_input_are_reported_as_not_simulated() {
     for pod in ["nodeSelector: {kubernetes.io/hostname: n1}", "nodeName: n1"] {
         assert_eq!(gap_ids_after_importing(&deployment_yaml(pod, "")), ["field:default/web:nodeSelector"], "{pod}");
     }
-    assert_eq!(gap_ids_after_importing(&deployment_yaml("nodeSelector: {disk: ssd}", "")), NO_GAPS);
+    assert_eq!(gap_ids_after_importing(&deployment_yaml("nodeSelector: {disk: ssd}", "")), NO_GAP_IDS);
 }

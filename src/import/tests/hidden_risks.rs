@@ -10,15 +10,15 @@ fn gap_ids_after_importing(text: &str) -> Vec<String> {
     json["gaps"].as_array().unwrap().iter().map(|gap| gap["id"].as_str().unwrap().to_owned()).collect()
 }
 
-const NO_GAPS: [&str; 0] = [];
-const ZONE: &str = "topology.kubernetes.io/zone";
-const THREE_REPLICAS: &str = "  replicas: 3\n";
-const CONTAINER_WITH_CPU: &str = "containers: [{name: a, resources: {requests: {cpu: 100m}}}]";
+const NO_GAP_IDS: [&str; 0] = [];
+const ZONE_TOPOLOGY_KEY: &str = "topology.kubernetes.io/zone";
+const THREE_REPLICAS_YAML: &str = "  replicas: 3\n";
+const CONTAINER_WITH_CPU_REQUEST_YAML: &str = "containers: [{name: a, resources: {requests: {cpu: 100m}}}]";
 
 /// A pod spec with required anti-affinity by `topology_key`, and a required node affinity if `zones` has an expression.
 fn anti_affinity_pod_spec(topology_key: &str, zones: &str) -> String {
     let required = "requiredDuringSchedulingIgnoredDuringExecution";
-    let terms = format!("nodeSelectorTerms: [{{matchExpressions: [{{key: {ZONE}, {zones}}}]}}]");
+    let terms = format!("nodeSelectorTerms: [{{matchExpressions: [{{key: {ZONE_TOPOLOGY_KEY}, {zones}}}]}}]");
     let nodes = if zones.is_empty() { String::new() } else { format!(", nodeAffinity: {{{required}: {{{terms}}}}}") };
     let term = format!("topologyKey: {topology_key}, labelSelector: {{matchLabels: {{app: web}}}}");
     format!("affinity: {{podAntiAffinity: {{{required}: [{{{term}}}]}}{nodes}}}")
@@ -27,28 +27,28 @@ fn anti_affinity_pod_spec(topology_key: &str, zones: &str) -> String {
 #[test]
 fn without_nodes_anti_affinity_over_unknown_or_restricted_domains_is_flagged() {
     for pod in [
-        format!("nodeSelector: {{{ZONE}: a}}, {}", anti_affinity_pod_spec(ZONE, "")),
-        anti_affinity_pod_spec(ZONE, "operator: In, values: [a, b]"),
-        anti_affinity_pod_spec(ZONE, "operator: NotIn, values: [a]"),
+        format!("nodeSelector: {{{ZONE_TOPOLOGY_KEY}: a}}, {}", anti_affinity_pod_spec(ZONE_TOPOLOGY_KEY, "")),
+        anti_affinity_pod_spec(ZONE_TOPOLOGY_KEY, "operator: In, values: [a, b]"),
+        anti_affinity_pod_spec(ZONE_TOPOLOGY_KEY, "operator: NotIn, values: [a]"),
         anti_affinity_pod_spec("topology.kubernetes.io/region", ""),
     ] {
         assert_eq!(
-            gap_ids_after_importing(&deployment_yaml(&pod, THREE_REPLICAS)),
+            gap_ids_after_importing(&deployment_yaml(&pod, THREE_REPLICAS_YAML)),
             ["field:default/web:topologyKey"],
             "{pod}"
         );
         assert_eq!(
             gap_ids_after_importing(&deployment_yaml(&pod, "")),
-            NO_GAPS,
+            NO_GAP_IDS,
             "one pod needs only one domain: {pod}"
         );
     }
     for pod in [
-        anti_affinity_pod_spec(ZONE, ""),
-        anti_affinity_pod_spec(ZONE, "operator: In, values: [a, b, c]"),
+        anti_affinity_pod_spec(ZONE_TOPOLOGY_KEY, ""),
+        anti_affinity_pod_spec(ZONE_TOPOLOGY_KEY, "operator: In, values: [a, b, c]"),
         anti_affinity_pod_spec("kubernetes.io/hostname", "operator: In, values: [a]"),
     ] {
-        assert_eq!(gap_ids_after_importing(&deployment_yaml(&pod, THREE_REPLICAS)), NO_GAPS, "{pod}");
+        assert_eq!(gap_ids_after_importing(&deployment_yaml(&pod, THREE_REPLICAS_YAML)), NO_GAP_IDS, "{pod}");
     }
 }
 
@@ -69,7 +69,7 @@ fn a_probe_on_an_undefined_port_name_is_flagged_if_it_keeps_the_pods_unready() {
         "readinessProbe: {httpGet: {port: 9000}}",
         "livenessProbe: {httpGet: {port: htp}}",
     ] {
-        assert_eq!(with(probe), NO_GAPS, "{probe}");
+        assert_eq!(with(probe), NO_GAP_IDS, "{probe}");
     }
 }
 
@@ -98,22 +98,23 @@ fn an_autoscaled_manifest_has_the_minimum_number_of_replicas() {
         (0, keda_scaled_object_manifest("", "minReplicaCount: 2"), "2"),
         (3, keda_scaled_object_manifest(paused, "minReplicaCount: 2"), "5"),
     ] {
-        let text = deployment_yaml(CONTAINER_WITH_CPU, &format!("  replicas: {declared}\n")) + &scaler;
+        let text = deployment_yaml(CONTAINER_WITH_CPU_REQUEST_YAML, &format!("  replicas: {declared}\n")) + &scaler;
         assert_eq!(imported_web_value(&text, "replicas"), expected, "{text}");
     }
     assert_eq!(
-        imported_web_value(&(deployment_yaml("", THREE_REPLICAS) + &hpa_manifest("Deployment", 1)), "replicas"),
+        imported_web_value(&(deployment_yaml("", THREE_REPLICAS_YAML) + &hpa_manifest("Deployment", 1)), "replicas"),
         "3",
         "no CPU requests"
     );
-    let live = deployment_yaml(CONTAINER_WITH_CPU, THREE_REPLICAS).replace("{name: web}", "{name: web, uid: a}");
+    let live = deployment_yaml(CONTAINER_WITH_CPU_REQUEST_YAML, THREE_REPLICAS_YAML)
+        .replace("{name: web}", "{name: web, uid: a}");
     assert_eq!(imported_web_value(&(live + &hpa_manifest("Deployment", 1)), "replicas"), "3");
 }
 
 #[test]
 fn a_keda_cpu_trigger_is_one_autoscaler_even_with_its_hpa() {
     let trigger = "minReplicaCount: 2, triggers: [{type: cpu, metricType: Utilization, metadata: {value: '60'}}]";
-    let text = deployment_yaml(CONTAINER_WITH_CPU, "") + &keda_scaled_object_manifest("", trigger);
+    let text = deployment_yaml(CONTAINER_WITH_CPU_REQUEST_YAML, "") + &keda_scaled_object_manifest("", trigger);
     assert_eq!(imported_web_value(&text, "hpa"), "{ min = 2, max = 100, target_cpu = 0.60 }");
     assert_eq!(import_yaml_text(&(text + &hpa_manifest("Deployment", 2))).scenario.matches("\nhpa = ").count(), 1);
     let unreadable = deployment_yaml("", "") + &keda_scaled_object_manifest("", "minReplicaCount: two");
@@ -128,7 +129,7 @@ fn pdb_manifest(metadata: &str, selector: &str) -> String {
 
 #[test]
 fn pdb_that_misses_its_workload_by_an_omitted_namespace_or_a_typo_is_flagged() {
-    let (plain, labels) = (deployment_yaml("", THREE_REPLICAS), "matchLabels: {app: web}");
+    let (plain, labels) = (deployment_yaml("", THREE_REPLICAS_YAML), "matchLabels: {app: web}");
     let in_shop = plain.replace("{name: web}", "{name: web, namespace: shop}");
     assert_eq!(
         gap_ids_after_importing(&(in_shop.clone() + &pdb_manifest("name: b", labels))),
@@ -138,7 +139,7 @@ fn pdb_that_misses_its_workload_by_an_omitted_namespace_or_a_typo_is_flagged() {
         gap_ids_after_importing(&(plain.clone() + &pdb_manifest("name: b, namespace: shop", labels))),
         ["field:shop/b:namespace"]
     );
-    assert_eq!(gap_ids_after_importing(&(in_shop + &pdb_manifest("name: b, namespace: other", labels))), NO_GAPS);
+    assert_eq!(gap_ids_after_importing(&(in_shop + &pdb_manifest("name: b, namespace: other", labels))), NO_GAP_IDS);
     let misspelled = pdb_manifest("name: b", "matchExpressions: [{key: app, operator: exists}]");
     assert_eq!(gap_ids_after_importing(&(plain + &misspelled)), ["field:default/b:operator"]);
 }
@@ -153,7 +154,7 @@ fn a_terminating_pod_with_a_finalizer_is_reported_as_not_simulated() {
         )
     };
     assert_eq!(with("example.com/hold"), ["field:default/old:finalizers"]);
-    assert_eq!(with("batch.kubernetes.io/job-tracking"), NO_GAPS);
+    assert_eq!(with("batch.kubernetes.io/job-tracking"), NO_GAP_IDS);
 }
 
 #[test]
@@ -185,7 +186,7 @@ fn resources_that_generate_other_objects_are_reported_as_not_simulated() {
     };
     assert_eq!(with("helm.cattle.io/v1", "HelmChart", "name: a"), ["unrendered:all.yaml"]);
     assert_eq!(with("template.openshift.io/v1", "Template", "name: a"), ["unrendered:all.yaml"]);
-    assert_eq!(with("helm.cattle.io/v1", "HelmChart", "name: a, uid: b"), NO_GAPS);
+    assert_eq!(with("helm.cattle.io/v1", "HelmChart", "name: a, uid: b"), NO_GAP_IDS);
     assert_eq!(with("flagger.app/v1beta1", "Canary", "name: a"), ["operator:default/a:Canary"]);
 }
 

@@ -26,7 +26,7 @@ fn import_with_options(text: &str, options: &Options) -> Imported {
 
 /// Returns the first value of `key` in the tables with this header.
 fn scenario_value(imported: &Imported, header: &str, key: &str) -> Option<String> {
-    let rows = imported.tables.iter().filter(|table| table.header == header).flat_map(|table| &table.rows);
+    let rows = imported.tables.iter().filter(|table| table.header == header).flat_map(|table| &table.lines);
     rows.into_iter().find(|row| row.key == key).map(|row| row.value.clone())
 }
 
@@ -42,13 +42,13 @@ fn flow_style_manifest(api_version: &str, kind: &str, metadata: &str, other_fiel
 
 /// Whether a key of `[app.web]` has an assumed value.
 fn is_web_key_assumed(imported: &Imported, key: &str) -> bool {
-    let mut rows = imported.tables.iter().filter(|table| table.header == "[app.web]").flat_map(|table| &table.rows);
+    let mut rows = imported.tables.iter().filter(|table| table.header == "[app.web]").flat_map(|table| &table.lines);
     rows.any(|row| row.key == key && matches!(row.origin, super::tables::Origin::Guessed(_)))
 }
 
 /// Whether a field is listed as not simulated.
 fn lists_field_as_unsupported(imported: &Imported, field: &str) -> bool {
-    imported.tables.iter().flat_map(|table| &table.lost).any(|lost| lost.field.contains(field))
+    imported.tables.iter().flat_map(|table| &table.unsupported_fields).any(|lost| lost.field.contains(field))
 }
 
 /// Returns the manifest of a Deployment `web` with these pod spec fields and these extra lines in its `spec`.

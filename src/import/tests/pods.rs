@@ -2,7 +2,7 @@
 
 use super::*;
 
-const SLEEP_HOOK: &str = "lifecycle: {preStop: {exec: {command: [sleep, '10']}}}";
+const PRE_STOP_SLEEP_YAML: &str = "lifecycle: {preStop: {exec: {command: [sleep, '10']}}}";
 
 fn deployment_with_service(containers: &str) -> String {
     deployment_yaml(&format!("containers: [{containers}]"), "")
@@ -13,18 +13,18 @@ fn deployment_with_service(containers: &str) -> String {
 fn pre_stop_hook_is_read_from_the_container_with_the_target_port() {
     let port = "ports: [{name: http, containerPort: 8080}]";
     let pre_stop = |containers: String| imported_web_value(&deployment_with_service(&containers), "pre_stop");
-    assert_eq!(pre_stop(format!("{{name: web, {port}}}, {{name: logs, {SLEEP_HOOK}}}")), "unset");
-    assert_eq!(pre_stop(format!("{{name: logs}}, {{name: web, {port}, {SLEEP_HOOK}}}")), "\"10s\"");
-    let short = SLEEP_HOOK.replace("10", "3");
+    assert_eq!(pre_stop(format!("{{name: web, {port}}}, {{name: logs, {PRE_STOP_SLEEP_YAML}}}")), "unset");
+    assert_eq!(pre_stop(format!("{{name: logs}}, {{name: web, {port}, {PRE_STOP_SLEEP_YAML}}}")), "\"10s\"");
+    let short = PRE_STOP_SLEEP_YAML.replace("10", "3");
     assert_eq!(
-        pre_stop(format!("{{name: a, {SLEEP_HOOK}}}, {{name: b, {short}}}")),
+        pre_stop(format!("{{name: a, {PRE_STOP_SLEEP_YAML}}}, {{name: b, {short}}}")),
         "\"3s\"",
         "in doubt, the shortest"
     );
 }
 
 #[test]
-fn a_hook_that_cannot_run_delays_nothing_and_is_reported() {
+fn a_pre_stop_hook_that_cannot_run_adds_no_delay_and_is_reported() {
     let native = deployment_with_service("{name: web, lifecycle: {preStop: {sleep: {seconds: 10}}}}");
     let node = |version| {
         flow_style_manifest("v1", "Node", "name: a", &format!("status: {{nodeInfo: {{kubeletVersion: {version}}}}}"))
@@ -54,7 +54,7 @@ fn a_pre_stop_hook_with_failure_events_counts_as_failing_unless_it_recovered() {
     };
     let pre_stop = |events: &[String]| {
         imported_web_value(
-            &(deployment_with_service(&format!("{{name: web, {SLEEP_HOOK}}}")) + &events.concat()),
+            &(deployment_with_service(&format!("{{name: web, {PRE_STOP_SLEEP_YAML}}}")) + &events.concat()),
             "pre_stop",
         )
     };

@@ -25,10 +25,12 @@ fn service_annotations_select_the_load_balancer_preset() {
         scenario_value(&import_yaml_text(&(deployment_yaml("", "") + &text)), "[app.web]", "load_balancer.preset")
             .unwrap_or_default()
     };
-    const TYPE: &str = "service.beta.kubernetes.io/aws-load-balancer-type";
-    assert_eq!(preset(&format!("{TYPE}: nlb")), "\"nlb\"");
+    const AWS_LOAD_BALANCER_TYPE_ANNOTATION: &str = "service.beta.kubernetes.io/aws-load-balancer-type";
+    assert_eq!(preset(&format!("{AWS_LOAD_BALANCER_TYPE_ANNOTATION}: nlb")), "\"nlb\"");
     assert_eq!(
-        preset(&format!("{TYPE}: external, service.beta.kubernetes.io/aws-load-balancer-nlb-target-type: ip")),
+        preset(&format!(
+            "{AWS_LOAD_BALANCER_TYPE_ANNOTATION}: external, service.beta.kubernetes.io/aws-load-balancer-nlb-target-type: ip"
+        )),
         "\"nlb-ip\""
     );
     assert_eq!(preset("a: b"), "\"generic\"");

@@ -36,7 +36,7 @@ pub struct WithFaults {
 }
 
 /// The result of the search for changes that make a scenario tolerate one fault.
-pub(super) struct HardeningResult {
+pub(super) struct FaultToleranceFixResult {
     pub(super) results: WithFaults,
     /// The problems behind the remaining flaws (avoidable harm from faults).
     problems: Vec<Problem>,
@@ -45,16 +45,19 @@ pub(super) struct HardeningResult {
 impl FixSearch<'_, '_, '_, '_> {
     /// Adds the changes that remove the flaws (avoidable harm from faults) of `state`, which must already pass without
     /// faults.
-    pub(super) fn fix_avoidable_fault_harm(&mut self, state: &mut TestedChanges) -> Result<HardeningResult, Failed> {
+    pub(super) fn fix_avoidable_fault_harm(
+        &mut self,
+        state: &mut TestedChanges,
+    ) -> Result<FaultToleranceFixResult, Failed> {
         let ask = Ask { statics: false, ..Ask::default() };
         let mut proof = self.prove_with_one_fault(state, &ask)?;
         let flaws_before = StoredRisk::from_risks(&proof.risks.flaws);
-        let mut problems = flaws::diagnose_flaws(&state.plan, &ask, &proof, self.trials.runner.stop_flag())?;
+        let mut problems = flaws::diagnose_flaws(&state.scenario, &ask, &proof, self.trial_runner.runner.stop_flag())?;
         for _ in 0..MAX_FOLLOW_UP_PROOFS {
             if problems.is_empty() || self.is_out_of_time() {
                 break;
             }
-            for kind in proof.risks.flaws.iter().filter_map(|flaw| flaws::worst_fault_kind(flaw, &ask)) {
+            for kind in proof.risks.flaws.iter().filter_map(|flaw| flaws::fault_kind_of_worst_run(flaw, &ask)) {
                 if !self.fault_kinds.iter().any(|known| std::ptr::eq(*known, kind)) {
                     self.fault_kinds.push(kind);
                 }
@@ -63,12 +66,12 @@ impl FixSearch<'_, '_, '_, '_> {
             flawed.add_problems(problems.iter().cloned());
             let improved =
                 self.apply_remedies_until_done(TestedChanges { problems: flawed.problems, ..state.clone() })?;
-            if improved.plan.hash == state.plan.hash || !improved.usual.failing.is_empty() {
+            if improved.scenario.hash == state.scenario.hash || !improved.normal_start.failing_seeds.is_empty() {
                 break;
             }
             *state = improved;
             proof = self.prove_with_one_fault(state, &ask)?;
-            problems = flaws::diagnose_flaws(&state.plan, &ask, &proof, self.trials.runner.stop_flag())?;
+            problems = flaws::diagnose_flaws(&state.scenario, &ask, &proof, self.trial_runner.runner.stop_flag())?;
         }
         self.fault_kinds.clear();
         let results = WithFaults {
@@ -78,12 +81,12 @@ impl FixSearch<'_, '_, '_, '_> {
             flaws: StoredRisk::from_risks(&proof.risks.flaws),
             residual_risks: StoredRisk::from_risks(&proof.risks.residual_risks),
         };
-        Ok(HardeningResult { results, problems })
+        Ok(FaultToleranceFixResult { results, problems })
     }
 
     fn prove_with_one_fault(&self, state: &TestedChanges, request: &Ask) -> Result<Proof, Failed> {
-        self.trials.runner.report_progress("proving with one fault", 0, 0);
-        flaws::run_nested_proof_for_flaws(&state.plan, request, self.trials.runner.work_for_nested_search())
+        self.trial_runner.runner.report_progress("proving with one fault", 0, 0);
+        flaws::run_nested_proof_for_flaws(&state.scenario, request, self.trial_runner.runner.work_for_nested_search())
     }
 
     /// The problems that injecting the fault kinds under test causes in a scenario with candidate fixes.
@@ -92,8 +95,8 @@ impl FixSearch<'_, '_, '_, '_> {
             return Ok(Vec::new());
         }
         let ask = flaws::quick_proof_options(self.fault_kinds.clone());
-        let proof = flaws::run_nested_proof_for_flaws(plan, &ask, self.trials.runner.work_for_nested_search())?;
-        flaws::diagnose_flaws(plan, &ask, &proof, self.trials.runner.stop_flag())
+        let proof = flaws::run_nested_proof_for_flaws(plan, &ask, self.trial_runner.runner.work_for_nested_search())?;
+        flaws::diagnose_flaws(plan, &ask, &proof, self.trial_runner.runner.stop_flag())
     }
 
     /// Adds the results of the proof with one injected fault to advice that passes without faults.
@@ -102,7 +105,7 @@ impl FixSearch<'_, '_, '_, '_> {
         advice: &mut Advice,
         original_scenario: &crate::scenario::Scenario,
         state: &TestedChanges,
-        hardened: HardeningResult,
+        hardened: FaultToleranceFixResult,
     ) {
         let mut left = TrialResults::default();
         left.add_problems(hardened.problems);

@@ -27,7 +27,7 @@ use crate::sim;
 use search::{FixSearch, RemedyStep, TestedChanges};
 use trials::{TrialResults, TrialRunner, none_if_never_healthy};
 
-/// The options of a search for advice.
+/// The options for `advise`, which searches for changes that make an upgrade safe.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Question {
@@ -35,8 +35,8 @@ pub struct Question {
     pub seeds: u64,
     /// Scenario paths that must not change, such as `app.web.replicas` or `strategy`.
     pub keep: Vec<String>,
-    /// Uses fewer seeds if the confirmation would take more simulation events than this. Events count several times in
-    /// a cluster with many client groups, where they take longer. `None` means all seeds.
+    /// The limit on simulation events for confirming the advice; fewer seeds are used to stay within it. Events count
+    /// several times in a cluster with many client groups, where they take longer. `None` means all seeds.
     pub events: Option<u64>,
     /// If above 0, the changes must also pass the default proof with one fault.
     pub faults: u32,
@@ -53,15 +53,15 @@ pub const SHORT_RUN: u64 = 150_000;
 /// The most seeds on which candidate fixes are compared at first. Runs longer than [`SHORT_RUN`] get fewer seeds.
 const MAX_INITIAL_SEEDS: u64 = 4;
 /// The fewest seeds on which the changes are confirmed, however long a run takes.
-const CONFIRMING_SEEDS_MIN: u64 = 8;
+const MIN_FIX_CONFIRMATION_SEEDS: u64 = 8;
 /// One in this many of the seeds that confirm the advice is also run with slow pod start-ups.
-const SEEDS_PER_SLOW_START_RUN: usize = 4;
+const SLOW_START_SEED_STRIDE: usize = 4;
 /// The number of seeds that run between two checks for new problems while the advice is confirmed.
 const SEEDS_PER_BATCH: usize = 16;
 /// The most times that the search for fixes resumes because a confirming seed shows a new problem.
-const MAX_SEARCH_RESUMPTIONS: usize = 3;
+const MAX_FIX_SEARCH_RESUMPTIONS: usize = 3;
 /// The most failing seeds that are added to the search each time that it resumes.
-const NEW_SEEDS_MAX: usize = 2;
+const MAX_SEEDS_ADDED_PER_RESUMPTION: usize = 2;
 
 /// Searches for changes with which the scenario holds. Once [`Work::over`] is true, it returns the best result that it
 /// has simulated so far.
@@ -76,17 +76,17 @@ pub fn advise(plan: &Scenario, asked: &Question, work: &mut Work<'_>) -> Result<
     let basis = review.scenario_to_simulate(plan);
     let mut search = FixSearch::new(&basis, TrialRunner::new(&basis, &runner), &asked.keep, ENUMERATED_SEED);
     let mut unchanged = search.simulate_unchanged()?;
-    let cost = search.trials.weighted_events_per_run();
-    search.fixes_peers = cost > SHORT_RUN;
+    let cost = search.trial_runner.weighted_events_per_run();
+    search.fixes_similar_workloads = cost > SHORT_RUN;
     search.seeds =
         (1..=(MAX_INITIAL_SEEDS * SHORT_RUN / cost).min(MAX_INITIAL_SEEDS).min(asked.seeds).max(1)).collect();
     if search.seeds.len() > 1 {
         unchanged = search.simulate_unchanged()?;
     }
-    let affordable = asked.events.map_or(asked.seeds, |most| (most / cost).max(CONFIRMING_SEEDS_MIN));
+    let affordable = asked.events.map_or(asked.seeds, |most| (most / cost).max(MIN_FIX_CONFIRMATION_SEEDS));
     let all: Vec<u64> = (1..=affordable.min(asked.seeds).max(1)).collect();
     let (mut state, mut confirmed) = search.find_and_confirm_changes(&mut unchanged, &all)?;
-    let holds = confirmed.usual.failing.is_empty() && state.blockers.is_empty();
+    let holds = confirmed.normal_start.failing_seeds.is_empty() && state.unfixed_drain_blockers.is_empty();
     let hardened = (asked.faults > 0 && holds).then(|| search.fix_avoidable_fault_harm(&mut state)).transpose()?;
     let had_flaws = hardened.as_ref().is_some_and(|hardened| !hardened.results.flaws_before.is_empty());
     if had_flaws {
@@ -97,7 +97,7 @@ pub fn advise(plan: &Scenario, asked: &Question, work: &mut Work<'_>) -> Result<
         search.add_single_fault_proof_results(&mut advice, plan, &state, hardened);
     }
     // Skip measuring each change's effect if some are for fault tolerance: runs without faults make those look useless.
-    if search.trials.weighted_events_per_run() <= SHORT_RUN && !had_flaws {
+    if search.trial_runner.weighted_events_per_run() <= SHORT_RUN && !had_flaws {
         search.measure_without_each_change(&state, &mut advice.changes)?;
     }
     advice.application_changes = search.workloads_needing_code_changes(&state)?;
@@ -121,7 +121,7 @@ pub fn next(plan: &Scenario, seed: u64, work: &mut Work<'_>) -> Result<Option<Ad
     let runner = BatchRunner::new(work)?;
     let mut search = FixSearch::new(plan, TrialRunner::new(plan, &runner), &[], seed);
     let mut unchanged = search.simulate_unchanged()?;
-    if unchanged.usual.failing.is_empty() {
+    if unchanged.normal_start.failing_seeds.is_empty() {
         return Ok(None);
     }
     let (state, confirmed) = search.find_and_confirm_changes(&mut unchanged, &[seed])?;
@@ -130,8 +130,8 @@ pub fn next(plan: &Scenario, seed: u64, work: &mut Work<'_>) -> Result<Option<Ad
 
 /// The results of the final changes on all seeds, with normal and with slow pod start-ups.
 struct FixConfirmationResults {
-    usual: TrialResults,
-    slow: TrialResults,
+    normal_start: TrialResults,
+    slow_start: TrialResults,
 }
 
 impl FixSearch<'_, '_, '_, '_> {
@@ -147,18 +147,20 @@ impl FixSearch<'_, '_, '_, '_> {
             state = self.apply_remedies_until_done(state)?;
             state = self.without_regressions(unchanged, state)?;
             let (confirmed, new_seeds) =
-                self.confirm_on_unused_seeds(&state, all_seeds, resumptions < MAX_SEARCH_RESUMPTIONS)?;
+                self.confirm_on_unused_seeds(&state, all_seeds, resumptions < MAX_FIX_SEARCH_RESUMPTIONS)?;
             if new_seeds.is_empty() {
                 return Ok((state, confirmed));
             }
             resumptions += 1;
             // With few seeds, also fix similar workloads. Fixing only the workloads that failed on those seeds would
             // leave no unused seed to confirm the result.
-            self.fixes_peers |= all_seeds.len() <= 2 * SEEDS_PER_BATCH
-                && self.trials.weighted_events_per_run() > SHORT_RUN / MAX_INITIAL_SEEDS;
+            self.fixes_similar_workloads |= all_seeds.len() <= 2 * SEEDS_PER_BATCH
+                && self.trial_runner.weighted_events_per_run() > SHORT_RUN / MAX_INITIAL_SEEDS;
             self.seeds.extend(new_seeds);
             *unchanged = self.simulate_unchanged()?;
-            state = self.evaluate_candidate(state.steps, &state.blockers)?.unwrap_or_else(|| unchanged.clone());
+            state = self
+                .evaluate_candidate(state.steps, &state.unfixed_drain_blockers)?
+                .unwrap_or_else(|| unchanged.clone());
         }
     }
 
@@ -169,11 +171,11 @@ impl FixSearch<'_, '_, '_, '_> {
         state: TestedChanges,
     ) -> Result<TestedChanges, Failed> {
         // An upgrade that was blocked never reached its later problems, so those are not regressions.
-        let was_blocked = unchanged.usual.problems.values().any(|problem| problem.severity == Severity::Blocks);
+        let was_blocked = unchanged.normal_start.problems.values().any(|problem| problem.severity == Severity::Blocks);
         let is_no_worse = |state: &TestedChanges| {
             let is_serious =
                 |subject: &ProblemSubject, severity| subject.workload().is_none() || severity == Severity::Blocks;
-            let problems = state.usual.problems.values().chain(state.blockers.values());
+            let problems = state.normal_start.problems.values().chain(state.unfixed_drain_blockers.values());
             let mut serious = problems.filter(|problem| is_serious(&problem.subject, problem.severity));
             was_blocked || serious.all(|problem| unchanged.problems.contains_key(&problem.subject))
         };
@@ -196,29 +198,32 @@ impl FixSearch<'_, '_, '_, '_> {
         all_seeds: &[u64],
         stop_at_new_problem: bool,
     ) -> Result<(FixConfirmationResults, Vec<u64>), Failed> {
-        let mut confirmed = FixConfirmationResults { usual: state.usual.clone(), slow: state.slow.clone() };
+        let mut confirmed =
+            FixConfirmationResults { normal_start: state.normal_start.clone(), slow_start: state.slow_start.clone() };
         let rest: Vec<u64> = all_seeds.iter().copied().filter(|seed| !self.seeds.contains(seed)).collect();
-        let slow_runs = if state.slow_plan.is_some() { rest.len() / SEEDS_PER_SLOW_START_RUN } else { 0 };
-        self.trials.runner.report_progress("confirming on more seeds", 0, (rest.len() + slow_runs) as u64);
+        let slow_runs = if state.slow_start_plan.is_some() { rest.len() / SLOW_START_SEED_STRIDE } else { 0 };
+        self.trial_runner.runner.report_progress("confirming on more seeds", 0, (rest.len() + slow_runs) as u64);
         for seeds in rest.chunks(SEEDS_PER_BATCH).take_while(|_| !self.is_out_of_time()) {
-            let slow_seeds = &seeds[..state.slow_plan.as_ref().map_or(0, |_| seeds.len() / SEEDS_PER_SLOW_START_RUN)];
-            let slow_plan = state.slow_plan.as_ref().unwrap_or(&state.plan);
-            let [usual, slow] = self.trials.run_scenarios_until(
-                [(&state.plan, seeds), (slow_plan, slow_seeds)],
-                self.trials.runner.timeout_callback(),
+            let slow_seeds =
+                &seeds[..state.slow_start_plan.as_ref().map_or(0, |_| seeds.len() / SLOW_START_SEED_STRIDE)];
+            let slow_plan = state.slow_start_plan.as_ref().unwrap_or(&state.scenario);
+            let [usual, slow] = self.trial_runner.run_scenarios_until(
+                [(&state.scenario, seeds), (slow_plan, slow_seeds)],
+                self.trial_runner.runner.timeout_callback(),
             )?;
             let is_new = |subject: &ProblemSubject| {
-                let is_blocker = subject.workload().is_some_and(|app| state.blockers.contains_key(&app));
+                let is_blocker = subject.workload().is_some_and(|app| state.unfixed_drain_blockers.contains_key(&app));
                 !is_blocker && !state.problems.contains_key(subject)
             };
-            let usual_seeds = usual.failing.iter().filter(|(_, subjects)| subjects.iter().any(is_new));
+            let usual_seeds = usual.failing_seeds.iter().filter(|(_, subjects)| subjects.iter().any(is_new));
             let slow_seeds = slow
-                .failing
+                .failing_seeds
                 .iter()
                 .filter(|(_, all_seeds)| all_seeds.iter().any(|it| it.workload().is_some() && is_new(it)));
-            let new: BTreeSet<u64> = usual_seeds.chain(slow_seeds).map(|(seed, _)| *seed).take(NEW_SEEDS_MAX).collect();
-            confirmed.usual.add(usual);
-            confirmed.slow.add(slow);
+            let new: BTreeSet<u64> =
+                usual_seeds.chain(slow_seeds).map(|(seed, _)| *seed).take(MAX_SEEDS_ADDED_PER_RESUMPTION).collect();
+            confirmed.normal_start.add(usual);
+            confirmed.slow_start.add(slow);
             if stop_at_new_problem && !new.is_empty() && !self.is_out_of_time() {
                 return Ok((confirmed, new.into_iter().collect()));
             }
@@ -235,7 +240,7 @@ impl FixSearch<'_, '_, '_, '_> {
         for key in keys.into_iter().take_while(|_| !self.is_out_of_time()) {
             let mut steps: Vec<RemedyStep> = state.steps.clone();
             steps.iter_mut().for_each(|step| step.changes.retain(|change| change.setting.key != key));
-            let Some(tried) = self.evaluate_candidate(steps, &state.blockers)? else { continue };
+            let Some(tried) = self.evaluate_candidate(steps, &state.unfixed_drain_blockers)? else { continue };
             for step in &state.steps {
                 let of_key = step.changes.iter().filter(|change| change.setting.key == key);
                 without.extend(of_key.map(|change: &Change| {
@@ -253,7 +258,7 @@ impl FixSearch<'_, '_, '_, '_> {
     /// clients. Only their own code can prevent that.
     fn workloads_needing_code_changes(&self, state: &TestedChanges) -> Result<Vec<ObjectName>, Failed> {
         let changed = self
-            .trials
+            .trial_runner
             .scenario_with_changes(&search::effective_changes(&state.steps))
             .filter(|_| !self.is_out_of_time());
         let Some(worse) = changed.and_then(|plan| {
@@ -261,9 +266,9 @@ impl FixSearch<'_, '_, '_, '_> {
         }) else {
             return Ok(Vec::new());
         };
-        let worse = worse.without_eviction_blockers(&state.blockers.keys().copied().collect());
-        let [tried] =
-            none_if_never_healthy(self.trials.run_scenarios_on_seeds([(&worse, &self.seeds[..])]))?.unwrap_or_default();
+        let worse = worse.without_eviction_blockers(&state.unfixed_drain_blockers.keys().copied().collect());
+        let [tried] = none_if_never_healthy(self.trial_runner.run_scenarios_on_seeds([(&worse, &self.seeds[..])]))?
+            .unwrap_or_default();
         let is_cut = |cause: &Cause| matches!(cause, Cause::CutConnections | Cause::IgnoresSigterm);
         let cut = tried
             .problems

@@ -27,10 +27,11 @@ pub(super) fn problems_inferred_from_peers(
     observed: &BTreeMap<ProblemSubject, Problem>,
 ) -> Vec<ProblemInferredFromPeer> {
     let (plan, likeness) = (index.plan, likeness(&index.plan.spec));
-    let class = |app: AppId| (likeness[app], plan.layout.workload(app).class);
+    let class = |app: AppId| (likeness[app], plan.layout.workload_layout(app).eligibility_class);
     // Blocked drains and missing pods depend on scheduling rules and capacity, so similar workloads may not share them.
     let is_transient = |problem: &&Problem| {
-        matches!(problem.severity, Severity::Outage | Severity::Errors) && problem.evidence.unavailable.is_none()
+        matches!(problem.severity, Severity::Outage | Severity::Errors)
+            && problem.evidence.ready_pods_if_unavailable.is_none()
     };
     let mut examples = BTreeMap::new();
     for problem in observed.values().filter(is_transient) {
@@ -81,7 +82,7 @@ mod tests {
                 causes: vec![Cause::NoPdb],
                 accepted: false,
                 evidence,
-                reason: None,
+                cluster_violation: None,
                 runbook: None,
             };
             let all =

@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::FixConfirmationResults;
 use super::search::{self, FixSearch, TestedChanges};
 use super::trials::TrialResults;
-use crate::base::{ColdSort, CollectMap};
+use crate::base::{CollectBTreeMap, DynSort};
 use crate::prove::findings::{self, Problem, ProblemSubject};
 use crate::prove::remedies::{self, Change, ScenarioIndex};
 use crate::prove::stored::batch::Failed;
@@ -39,13 +39,13 @@ pub struct Came {
 pub struct Needed {
     /// The full key, such as `app.web.pre_stop`.
     pub path: String,
-    /// The name of the workload, or else the table, such as `strategy`.
+    /// The name of the changed workload or, for other changes, of the scenario table, such as `strategy`.
     pub of: String,
     /// The new value, as TOML.
     pub value: String,
-    /// What the change does.
+    /// The effect of the change, such as `keeps a pod serving while another is replaced`.
     pub about: &'static str,
-    /// What the change costs.
+    /// The drawback of the change, such as `more pods to run`.
     pub cost: &'static str,
     /// The equivalent field of a manifest; empty if there is none.
     pub field: &'static str,
@@ -71,20 +71,23 @@ pub struct Fix {
     pub observed_in: Option<ObjectName>,
 }
 
-/// A problem that no change removes.
+/// A problem that remains after all advised changes, because no change removes it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Remains {
-    /// The name of the workload or of the invariant.
+    /// The name of the workload, or of the violated invariant, that the remaining problem concerns.
     pub of: String,
     /// The problem's cause, and why no change removes the problem.
     pub why: String,
 }
 
 impl Remains {
-    pub(in crate::prove) fn of_finding(it: &Finding) -> Remains {
+    pub(in crate::prove) fn from_finding(finding: &Finding) -> Remains {
         Remains {
-            of: it.workload.clone().unwrap_or_else(|| it.id.rsplit(':').next().unwrap_or_default().to_owned()),
-            why: format!("{}. {} Fix: {}", it.problem, it.description(), it.fix),
+            of: finding
+                .workload
+                .clone()
+                .unwrap_or_else(|| finding.id.rsplit(':').next().unwrap_or_default().to_owned()),
+            why: format!("{}. {} Fix: {}", finding.problem, finding.description(), finding.fix),
         }
     }
 }
@@ -151,13 +154,13 @@ pub(super) fn results_for_problem_subject(subject: &ProblemSubject, state: &Test
     let of = |tried: &TrialResults| {
         let evidence = tried.problems.get(subject).map(|problem| &problem.evidence);
         Came {
-            failing: tried.failing.iter().filter(|(_, subjects)| subjects.contains(subject)).count() as u64,
-            lost: evidence.map_or(0, |evidence| evidence.lost),
-            exposed_s: evidence.map_or(0.0, |evidence| evidence.at_risk.as_secs_f64()),
-            ..tried.came
+            failing: tried.failing_seeds.iter().filter(|(_, subjects)| subjects.contains(subject)).count() as u64,
+            lost: evidence.map_or(0, |evidence| evidence.lost_requests),
+            exposed_s: evidence.map_or(0.0, |evidence| evidence.time_at_risk.as_secs_f64()),
+            ..tried.totals
         }
     };
-    let (usual, slow) = (of(&state.usual), of(&state.slow));
+    let (usual, slow) = (of(&state.normal_start), of(&state.slow_start));
     if slow.failing > usual.failing { slow } else { usual }
 }
 
@@ -168,7 +171,7 @@ fn advised_change(change: &Change) -> Needed {
         value: change.value.clone(),
         about: change.setting.effect,
         cost: change.setting.cost,
-        field: change.setting.field,
+        field: change.setting.manifest_field,
         without: Came::default(),
     }
 }
@@ -192,18 +195,21 @@ impl FixSearch<'_, '_, '_, '_> {
     ) -> Result<Advice, Failed> {
         let plan = self.index.plan;
         let after = match self
-            .trials
+            .trial_runner
             .scenario_with_changes(&search::effective_changes(&state.steps))
-            .filter(|_| !state.blockers.is_empty())
+            .filter(|_| !state.unfixed_drain_blockers.is_empty())
         {
-            Some(still_blocked) => self.trials.run_scenarios_on_seeds([(&still_blocked, &self.seeds[..])])?[0].came,
-            None => confirmed.usual.came,
+            Some(still_blocked) => {
+                self.trial_runner.run_scenarios_on_seeds([(&still_blocked, &self.seeds[..])])?[0].totals
+            }
+            None => confirmed.normal_start.totals,
         };
-        let findings = self.remaining_findings(original_scenario, state, &confirmed.usual);
-        let at_limit = confirmed.usual.failing.iter().any(|(_, subjects)| subjects.is_empty()).then(|| Remains {
-            of: LIMIT.to_owned(),
-            why: "a simulation limit is reached before the upgrade ends; raise it in [limits]".to_owned(),
-        });
+        let findings = self.remaining_findings(original_scenario, state, &confirmed.normal_start);
+        let at_limit =
+            confirmed.normal_start.failing_seeds.iter().any(|(_, subjects)| subjects.is_empty()).then(|| Remains {
+                of: LIMIT.to_owned(),
+                why: "a simulation limit is reached before the upgrade ends; raise it in [limits]".to_owned(),
+            });
         let (fixes, changes) = self.fixes_and_changes(original_scenario, unchanged, state);
         Ok(Advice {
             schema: 1,
@@ -217,13 +223,13 @@ impl FixSearch<'_, '_, '_, '_> {
             },
             caveats: Caveats::default(),
             existing_problems: Vec::new(),
-            before: if changes.is_empty() { after } else { unchanged.usual.came },
+            before: if changes.is_empty() { after } else { unchanged.normal_start.totals },
             after,
-            slow_start: confirmed.slow.came,
+            slow_start: confirmed.slow_start.totals,
             with_faults: None,
             changes,
             fixes,
-            remains: findings.iter().map(Remains::of_finding).chain(at_limit).collect(),
+            remains: findings.iter().map(Remains::from_finding).chain(at_limit).collect(),
             findings: findings.into_iter().filter(|_| after.failing > 0).collect(),
             application_changes: Vec::new(),
             out_of_time: self.is_out_of_time(),
@@ -248,20 +254,21 @@ impl FixSearch<'_, '_, '_, '_> {
             known.extend(new);
         }
         let fix = |(subject, paths): (&ProblemSubject, Vec<String>)| {
-            let usual = unchanged.usual.problems.get(subject);
-            let finding = finding_with_location(&self.index, original_scenario, usual.or(self.original.get(subject))?);
+            let usual = unchanged.normal_start.problems.get(subject);
+            let finding =
+                finding_with_location(&self.index, original_scenario, usual.or(self.original_problems.get(subject))?);
             let fix = remedies::summarize_changes(paths.iter().filter_map(|path| changes.get(path).copied()));
-            let example = self.peers.get(subject).copied().filter(|_| usual.is_none());
+            let example = self.similar_workloads.get(subject).copied().filter(|_| usual.is_none());
             let observed = example.map_or_else(|| subject.clone(), ProblemSubject::Workload);
-            let only_with_slow_start =
-                !unchanged.usual.problems.contains_key(&observed) && unchanged.slow.problems.contains_key(&observed);
+            let only_with_slow_start = !unchanged.normal_start.problems.contains_key(&observed)
+                && unchanged.slow_start.problems.contains_key(&observed);
             let observed_in = example.map(|app| self.index.plan.workload_object_name(app).clone());
             let problem = observed_in.as_ref().map(|other| format!("same risk as {}", other.qualified()));
             let finding = Finding { fix, problem: problem.unwrap_or_else(|| finding.problem.clone()), ..finding };
             Some(Fix { finding, paths, only_with_slow_start, observed_in })
         };
         let mut fixes: Vec<Fix> = paths.into_iter().filter_map(fix).collect();
-        fixes.cold_sort_by_key(|fix| (fix.only_with_slow_start, findings::sort_key(&fix.finding)));
+        fixes.dyn_sort_by_key(|fix| (fix.only_with_slow_start, findings::sort_key(&fix.finding)));
         let in_order = fixes.iter().flat_map(|fix| &fix.paths).filter_map(|path| changes.remove(path));
         let changes = in_order.map(advised_change).collect();
         (fixes, changes)
@@ -274,28 +281,29 @@ impl FixSearch<'_, '_, '_, '_> {
         state: &TestedChanges,
         confirmed: &TrialResults,
     ) -> Vec<Finding> {
-        let index = ScenarioIndex::new(&state.plan);
-        let is_blocker =
-            |problem: &&Problem| problem.subject.workload().is_some_and(|it| state.blockers.contains_key(&it));
-        let blockers = state.blockers.values().map(|problem| (&self.index, problem));
+        let index = ScenarioIndex::new(&state.scenario);
+        let is_blocker = |problem: &&Problem| {
+            problem.subject.workload().is_some_and(|it| state.unfixed_drain_blockers.contains_key(&it))
+        };
+        let blockers = state.unfixed_drain_blockers.values().map(|problem| (&self.index, problem));
         let others = confirmed.problems.values().filter(|it| !is_blocker(it)).map(|problem| (&index, problem));
         let describe = |(index, problem): (&ScenarioIndex<'_>, &Problem)| {
             let remedy = index.remedy_for_causes(problem.subject.workload(), &problem.causes);
             let is_kept = remedy
-                .standard
+                .best_practices
                 .iter()
                 .chain(remedy.alternatives.iter().flatten())
                 .any(|it| self.changes_protected_key(it));
-            let fix = match self.withdrawn.get(&problem.subject) {
+            let fix = match self.withdrawal_reasons.get(&problem.subject) {
                 Some(why) => format!("no safe change, because {why}"),
                 None if is_kept => format!("{}, which --keep rules out", remedy.summary()),
                 None if self.is_out_of_time() => remedy.summary(),
-                None => problem.runbook.as_ref().and_then(|blame| blame.fix.clone()).unwrap_or(remedy.manual),
+                None => problem.runbook.as_ref().and_then(|blame| blame.fix.clone()).unwrap_or(remedy.manual_steps),
             };
             Finding { fix, ..finding_with_location(index, original_scenario, problem) }
         };
         let mut findings: Vec<Finding> = blockers.chain(others).map(describe).collect();
-        findings.cold_sort_by_key(findings::sort_key);
+        findings.dyn_sort_by_key(findings::sort_key);
         findings
     }
 }

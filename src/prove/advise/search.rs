@@ -17,19 +17,19 @@ use crate::scenario::{Scenario, Severity};
 use crate::world::ids::AppId;
 
 /// The most rounds of remedies. Each round uncovers problems that were hidden by the problems fixed before.
-const ROUNDS_MAX: usize = 12;
+const MAX_REMEDY_ROUNDS: usize = 12;
 /// The most values that are tried for one scenario key.
 const MAX_VALUES_PER_KEY: usize = 3;
 /// A change counts as helping only if the time at risk without the change exceeds 1.5 times the time with it, plus this
 /// margin. An estimate of the noise between two runs that differ in unrelated settings.
-const TIME_AT_RISK_NOISE: Span = Span::millis(100);
+const TIME_AT_RISK_NOISE_MARGIN: Span = Span::millis(100);
 
 /// Changes that are made and removed together.
 #[derive(Clone, Debug)]
 pub(super) struct RemedyStep {
     pub(super) changes: Vec<Change>,
     /// Whether the changes are standard practice, and so are kept even if the simulated seeds do not need them.
-    is_standard: bool,
+    is_standard_practice: bool,
     /// The workload or invariant whose problem these changes address.
     pub(super) subject: ProblemSubject,
 }
@@ -39,13 +39,13 @@ pub(super) struct RemedyStep {
 pub(super) struct TestedChanges {
     pub(super) steps: Vec<RemedyStep>,
     /// The drain blockers that no change removes. They are simulated as removed, so that the other fixes can be tested.
-    pub(super) blockers: BTreeMap<AppId, Problem>,
+    pub(super) unfixed_drain_blockers: BTreeMap<AppId, Problem>,
     /// The scenario with the steps applied and without the `blockers`.
-    pub(super) plan: Scenario,
+    pub(super) scenario: Scenario,
     /// `plan` with slow pod start-ups, if any workload is to be tested that way.
-    pub(super) slow_plan: Option<Scenario>,
-    pub(super) usual: TrialResults,
-    pub(super) slow: TrialResults,
+    pub(super) slow_start_plan: Option<Scenario>,
+    pub(super) normal_start: TrialResults,
+    pub(super) slow_start: TrialResults,
     /// The problems found with normal start-ups, slow start-ups or injected faults.
     pub(super) problems: BTreeMap<ProblemSubject, Problem>,
 }
@@ -61,17 +61,17 @@ pub(super) fn effective_changes(steps: &[RemedyStep]) -> Vec<&Change> {
 
 /// Whether the problem leaves the upgrade unfinished or a workload permanently unavailable.
 fn is_blocking_or_lasting_outage(problem: &Problem) -> bool {
-    problem.severity == Severity::Blocks || problem.evidence.unavailable.is_some()
+    problem.severity == Severity::Blocks || problem.evidence.ready_pods_if_unavailable.is_some()
 }
 
 /// Whether problem `one` is clearly worse than `other`. `None` means that there is no problem.
 fn is_worse(one: Option<&Problem>, other: Option<&Problem>) -> bool {
     one.is_some_and(|one| {
         other.is_none_or(|other| {
-            let (risk, other_risk) = (one.evidence.at_risk, other.evidence.at_risk);
+            let (risk, other_risk) = (one.evidence.time_at_risk, other.evidence.time_at_risk);
             one.severity < other.severity
                 || is_blocking_or_lasting_outage(one) && !is_blocking_or_lasting_outage(other)
-                || one.severity == other.severity && risk > other_risk + other_risk / 2 + TIME_AT_RISK_NOISE
+                || one.severity == other.severity && risk > other_risk + other_risk / 2 + TIME_AT_RISK_NOISE_MARGIN
         })
     })
 }
@@ -80,38 +80,38 @@ fn is_worse(one: Option<&Problem>, other: Option<&Problem>) -> bool {
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct CandidateFixCacheKey {
     /// The new value of each changed scenario key.
-    values: BTreeMap<String, String>,
+    changed_settings: BTreeMap<String, String>,
     /// The workloads that the changes are for.
-    changed: BTreeSet<AppId>,
-    blockers: Vec<AppId>,
+    changed_workloads: BTreeSet<AppId>,
+    drain_blockers: Vec<AppId>,
 }
 
 /// The cached results of a candidate fix on the seeds simulated so far.
 #[derive(Clone, Default)]
 struct CandidateFixResults {
-    usual: TrialResults,
-    slow: TrialResults,
+    normal_start: TrialResults,
+    slow_start: TrialResults,
 }
 
 /// The state of the search for fixes to one scenario.
 pub(super) struct FixSearch<'p, 'c, 'a, 'w> {
-    pub(super) trials: TrialRunner<'p, 'c, 'a, 'w>,
+    pub(super) trial_runner: TrialRunner<'p, 'c, 'a, 'w>,
     pub(super) index: ScenarioIndex<'p>,
     /// The scenario keys that must not change (`--keep`).
-    keep: &'p [String],
+    protected_keys: &'p [String],
     /// The seeds on which candidate fixes are compared. Seeds are only ever appended.
     pub(super) seeds: Vec<u64>,
-    simulated: RefCell<BTreeMap<CandidateFixCacheKey, CandidateFixResults>>,
+    cached_results: RefCell<BTreeMap<CandidateFixCacheKey, CandidateFixResults>>,
     /// Whether a standard fix is also applied to the workloads that are configured alike.
-    pub(super) fixes_peers: bool,
+    pub(super) fixes_similar_workloads: bool,
     /// The workloads that were fixed only because they are configured like one with a problem, each with that workload.
-    pub(super) peers: BTreeMap<ProblemSubject, AppId>,
+    pub(super) similar_workloads: BTreeMap<ProblemSubject, AppId>,
     /// The values that were tried, by scenario key.
-    tried: BTreeMap<String, Vec<String>>,
+    tried_values: BTreeMap<String, Vec<String>>,
     /// The problem of each workload or invariant before any change was made for it.
-    pub(super) original: BTreeMap<ProblemSubject, Problem>,
+    pub(super) original_problems: BTreeMap<ProblemSubject, Problem>,
     /// The workloads and invariants whose changes were withdrawn, each with the reason.
-    pub(super) withdrawn: BTreeMap<ProblemSubject, String>,
+    pub(super) withdrawal_reasons: BTreeMap<ProblemSubject, String>,
     /// The fault kinds that each candidate fix must also tolerate.
     pub(super) fault_kinds: Vec<&'static crate::fault::FaultEntry>,
 }
@@ -124,22 +124,22 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         seed: u64,
     ) -> Self {
         FixSearch {
-            trials,
+            trial_runner: trials,
             index: ScenarioIndex::new(plan),
-            keep: protected_keys,
+            protected_keys,
             seeds: vec![seed],
-            simulated: RefCell::default(),
-            fixes_peers: false,
-            peers: BTreeMap::new(),
-            tried: BTreeMap::new(),
-            original: BTreeMap::new(),
-            withdrawn: BTreeMap::new(),
+            cached_results: RefCell::default(),
+            fixes_similar_workloads: false,
+            similar_workloads: BTreeMap::new(),
+            tried_values: BTreeMap::new(),
+            original_problems: BTreeMap::new(),
+            withdrawal_reasons: BTreeMap::new(),
             fault_kinds: Vec::new(),
         }
     }
 
     pub(super) fn is_out_of_time(&self) -> bool {
-        self.trials.runner.timeout_callback()()
+        self.trial_runner.runner.timeout_callback()()
     }
 
     /// Simulates the unchanged scenario. Unlike for a candidate fix, a failure to run is an error.
@@ -153,7 +153,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         steps: Vec<RemedyStep>,
         blockers: &BTreeMap<AppId, Problem>,
     ) -> Result<Option<TestedChanges>, Failed> {
-        let Some(plan) = self.trials.scenario_with_changes(&effective_changes(&steps)) else { return Ok(None) };
+        let Some(plan) = self.trial_runner.scenario_with_changes(&effective_changes(&steps)) else { return Ok(None) };
         let plan = if blockers.is_empty() {
             plan
         } else {
@@ -168,20 +168,33 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         steps: Vec<RemedyStep>,
         blockers: BTreeMap<AppId, Problem>,
     ) -> Result<TestedChanges, Failed> {
-        // A fix must not depend on a quick start-up, and neither may a verdict if the start-up time is only assumed.
+        // Test slow pod start-ups for each changed workload, and for each workload whose start-up time is only assumed.
         let changed: BTreeSet<AppId> = steps.iter().filter_map(|step| step.subject.workload()).collect();
         let is_tested = |app: &AppId| changed.contains(app) || self.index.is_start_up_assumed(*app);
         let served = plan.spec.apps.ids().filter(|app| self.index.has_clients(*app));
         let slow_plan = with_slow_start(&plan, served.filter(is_tested));
         let values =
             effective_changes(&steps).into_iter().map(|change| (change.path(), change.value.clone())).collect();
-        let candidate = CandidateFixCacheKey { values, changed, blockers: blockers.keys().copied().collect() };
-        let CandidateFixResults { usual, slow } = self.simulate_missing_seeds(candidate, &plan, slow_plan.as_ref())?;
+        let candidate = CandidateFixCacheKey {
+            changed_settings: values,
+            changed_workloads: changed,
+            drain_blockers: blockers.keys().copied().collect(),
+        };
+        let CandidateFixResults { normal_start: usual, slow_start: slow } =
+            self.simulate_missing_seeds(candidate, &plan, slow_plan.as_ref())?;
         let mut both = usual.clone();
         both.add_problems(slow.problems.values().filter(|problem| problem.subject.workload().is_some()).cloned());
         both.add_problems(self.problems_under_faults(&plan)?);
         both.problems.retain(|subject, _| subject.workload().is_none_or(|app| !blockers.contains_key(&app)));
-        Ok(TestedChanges { steps, blockers, plan, slow_plan, usual, slow, problems: both.problems })
+        Ok(TestedChanges {
+            steps,
+            unfixed_drain_blockers: blockers,
+            scenario: plan,
+            slow_start_plan: slow_plan,
+            normal_start: usual,
+            slow_start: slow,
+            problems: both.problems,
+        })
     }
 
     /// Simulates a candidate on those of the search's seeds on which it has not run yet.
@@ -191,15 +204,15 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         plan: &Scenario,
         slow_start_plan: Option<&Scenario>,
     ) -> Result<CandidateFixResults, Failed> {
-        let mut known = self.simulated.borrow().get(&candidate).cloned().unwrap_or_default();
-        let seeds = &self.seeds[known.usual.came.seeds as usize..];
-        let [usual, slow_start_plan] = self.trials.run_scenarios_on_seeds([
+        let mut known = self.cached_results.borrow().get(&candidate).cloned().unwrap_or_default();
+        let seeds = &self.seeds[known.normal_start.totals.seeds as usize..];
+        let [usual, slow_start_plan] = self.trial_runner.run_scenarios_on_seeds([
             (plan, seeds),
             slow_start_plan.map_or((plan, &[]), |slow_start_plan| (slow_start_plan, seeds)),
         ])?;
-        known.usual.add(usual);
-        known.slow.add(slow_start_plan);
-        self.simulated.borrow_mut().insert(candidate, known.clone());
+        known.normal_start.add(usual);
+        known.slow_start.add(slow_start_plan);
+        self.cached_results.borrow_mut().insert(candidate, known.clone());
         Ok(known)
     }
 
@@ -207,11 +220,11 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
     /// last state in which the changes did no lasting harm.
     pub(super) fn apply_remedies_until_done(&mut self, mut state: TestedChanges) -> Result<TestedChanges, Failed> {
         let mut harmless = state.clone();
-        for round in 1..=ROUNDS_MAX {
+        for round in 1..=MAX_REMEDY_ROUNDS {
             if self.is_out_of_time() {
                 break;
             }
-            self.trials.runner.report_progress("testing fixes, round", round as u64, 0);
+            self.trial_runner.runner.report_progress("testing fixes, round", round as u64, 0);
             let Some(next) = self.apply_next_remedies(&state)? else { break };
             state = next;
             if !state.problems.values().any(|problem| self.is_new_permanent_problem(problem)) {
@@ -223,31 +236,37 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
 
     fn is_new_permanent_problem(&self, problem: &Problem) -> bool {
         is_blocking_or_lasting_outage(problem)
-            && self.original.get(&problem.subject).is_some_and(|original| !is_blocking_or_lasting_outage(original))
+            && self
+                .original_problems
+                .get(&problem.subject)
+                .is_some_and(|original| !is_blocking_or_lasting_outage(original))
     }
 
     /// Applies the next untried remedy for every problem and simulates the result. `None` if there is nothing left to
     /// try.
     fn apply_next_remedies(&mut self, state: &TestedChanges) -> Result<Option<TestedChanges>, Failed> {
-        let index = ScenarioIndex::new(&state.plan);
-        let (mut kept, mut blockers, mut added) = (state.steps.clone(), state.blockers.clone(), Vec::new());
+        let index = ScenarioIndex::new(&state.scenario);
+        let (mut kept, mut blockers, mut added) =
+            (state.steps.clone(), state.unfixed_drain_blockers.clone(), Vec::new());
         let mut stuck = Vec::new();
         for (subject, problem) in &state.problems {
-            self.original.entry(subject.clone()).or_insert_with(|| problem.clone());
+            self.original_problems.entry(subject.clone()).or_insert_with(|| problem.clone());
             match self.next_untried_remedy_step(subject, index.remedy_for_causes(subject.workload(), &problem.causes)) {
                 Some(step) => added.push(step),
                 None => stuck.push(problem),
             }
         }
-        if self.fixes_peers {
+        if self.fixes_similar_workloads {
             added.extend(self.steps_for_similar_workloads(&index, state));
         }
         let mut is_changed = !added.is_empty();
         for problem in stuck {
             if self.is_new_permanent_problem(problem) && kept.iter().any(|step| step.subject == problem.subject) {
                 kept.retain(|step| step.subject != problem.subject);
-                let why = problem.evidence.pending.as_deref().unwrap_or("a replacement pod does not become Ready");
-                self.withdrawn.insert(problem.subject.clone(), format!("the usual fix would block the drain: {why}"));
+                let why =
+                    problem.evidence.pending_reason.as_deref().unwrap_or("a replacement pod does not become Ready");
+                self.withdrawal_reasons
+                    .insert(problem.subject.clone(), format!("the usual fix would block the drain: {why}"));
                 is_changed = true;
             } else if let Some(app) = problem.blocking_workload() {
                 blockers.insert(app, problem.clone());
@@ -258,7 +277,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
             return Ok(None);
         }
         for change in added.iter().flat_map(|step| &step.changes) {
-            let values = self.tried.entry(change.path()).or_default();
+            let values = self.tried_values.entry(change.path()).or_default();
             values.extend(Some(change.value.clone()).filter(|value| !values.contains(value)));
         }
         let all = || kept.iter().chain(&added).cloned().collect::<Vec<RemedyStep>>();
@@ -267,11 +286,11 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         }
         // The usual reason for an unusable candidate is that the added replicas do not fit, so try more nodes.
         let nodes = self
-            .trials
+            .trial_runner
             .scenario_with_changes(&effective_changes(&all()))
             .and_then(|plan| ScenarioIndex::new(&plan).more_nodes_change(None));
         if let Some((nodes, step)) = nodes.filter(|nodes| !self.changes_protected_key(nodes)).zip(added.first()) {
-            let nodes = RemedyStep { changes: vec![nodes], is_standard: false, subject: step.subject.clone() };
+            let nodes = RemedyStep { changes: vec![nodes], is_standard_practice: false, subject: step.subject.clone() };
             if let Some(next) = self.evaluate_candidate([all(), vec![nodes]].concat(), &blockers)? {
                 return Ok(Some(next));
             }
@@ -290,12 +309,12 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
             let subject = problem.subject.clone();
             let step =
                 self.next_untried_remedy_step(&subject, index.remedy_for_causes(subject.workload(), &problem.causes));
-            let is_blocker = subject.workload().is_some_and(|app| state.blockers.contains_key(&app));
-            let Some(step) = step.filter(|step| step.is_standard && !is_blocker) else { continue };
+            let is_blocker = subject.workload().is_some_and(|app| state.unfixed_drain_blockers.contains_key(&app));
+            let Some(step) = step.filter(|step| step.is_standard_practice && !is_blocker) else { continue };
             steps.push(step);
-            if let Entry::Vacant(original) = self.original.entry(subject.clone()) {
+            if let Entry::Vacant(original) = self.original_problems.entry(subject.clone()) {
                 original.insert(problem);
-                self.peers.insert(subject, observed_in);
+                self.similar_workloads.insert(subject, observed_in);
             }
         }
         steps
@@ -303,23 +322,24 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
 
     /// The first set of changes in a remedy that `--keep` allows and that has not been tried.
     fn next_untried_remedy_step(&self, subject: &ProblemSubject, remedy: Remedy) -> Option<RemedyStep> {
-        if self.withdrawn.contains_key(subject) {
+        if self.withdrawal_reasons.contains_key(subject) {
             return None;
         }
         let is_untried = |change: &Change| {
-            let values = self.tried.get(&change.path());
+            let values = self.tried_values.get(&change.path());
             values.is_none_or(|values| values.len() < MAX_VALUES_PER_KEY && !values.contains(&change.value))
         };
-        let standard = Some(self.allowed_changes(remedy.standard)).filter(|changes| changes.iter().any(is_untried));
+        let standard =
+            Some(self.allowed_changes(remedy.best_practices)).filter(|changes| changes.iter().any(is_untried));
         let mut alternatives = remedy.alternatives.into_iter().map(|changes| self.allowed_changes(changes));
         let is_standard = standard.is_some();
         let changes = standard.or_else(|| alternatives.find(|changes| changes.iter().any(is_untried)))?;
-        Some(RemedyStep { changes, is_standard, subject: subject.clone() })
+        Some(RemedyStep { changes, is_standard_practice: is_standard, subject: subject.clone() })
     }
 
     pub(super) fn changes_protected_key(&self, change: &Change) -> bool {
         let path = change.path();
-        self.keep
+        self.protected_keys
             .iter()
             .any(|kept| path.strip_prefix(kept).is_some_and(|rest| rest.is_empty() || rest.starts_with('.')))
     }
@@ -331,7 +351,8 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         let lacks_replica = lacks(change::REPLICAS) || lacks(change::HPA_MIN);
         let lacks_sleep = lacks(change::GRACE_PERIOD) || lacks(change::PRE_STOP);
         changes.retain(|it| {
-            let needs_replica = [change::REPLICAS, change::HPA_MIN, change::HPA_MAX, change::PDB].contains(&it.setting);
+            let needs_replica =
+                [change::REPLICAS, change::HPA_MIN, change::HPA_MAX, change::PDB_SETTING].contains(&it.setting);
             let needs_sleep = [change::PRE_STOP, change::GRACE_PERIOD].contains(&it.setting);
             !(self.changes_protected_key(it) || lacks_replica && needs_replica || lacks_sleep && needs_sleep)
         });
@@ -348,12 +369,15 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
     ) -> Result<TestedChanges, Failed> {
         let mut parts = vec![steps];
         while let Some(part) = parts.pop().filter(|_| !self.is_out_of_time()) {
-            match (self.evaluate_candidate([&state.steps, part].concat(), &state.blockers)?.filter(is_acceptable), part)
-            {
+            match (
+                self.evaluate_candidate([&state.steps, part].concat(), &state.unfixed_drain_blockers)?
+                    .filter(is_acceptable),
+                part,
+            ) {
                 (Some(next), _) => state = next,
                 (None, []) => {}
-                (None, [step]) if step.is_standard => {
-                    drop(self.withdrawn.insert(step.subject.clone(), rejection_reason.to_owned()))
+                (None, [step]) if step.is_standard_practice => {
+                    drop(self.withdrawal_reasons.insert(step.subject.clone(), rejection_reason.to_owned()))
                 }
                 (None, [_]) => {}
                 (None, _) => parts.extend([&part[part.len() / 2..], &part[..part.len() / 2]]),
@@ -364,8 +388,9 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
 
     /// Removes the optional changes that do not help, one scenario key at a time, starting with the latest key.
     fn remove_useless_steps(&mut self, mut state: TestedChanges) -> Result<TestedChanges, Failed> {
-        let key_of =
-            |step: &RemedyStep| step.changes.first().filter(|_| !step.is_standard).map(|change| change.setting.key);
+        let key_of = |step: &RemedyStep| {
+            step.changes.first().filter(|_| !step.is_standard_practice).map(|change| change.setting.key)
+        };
         let mut keys: Vec<&str> = state.steps.iter().rev().filter_map(key_of).collect();
         let mut seen = BTreeSet::new();
         keys.retain(|key| seen.insert(*key));
@@ -373,9 +398,9 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
             if self.is_out_of_time() {
                 break;
             }
-            self.trials.runner.report_progress("removing changes that do not help", 0, 0);
+            self.trial_runner.runner.report_progress("removing changes that do not help", 0, 0);
             let rest = state.steps.iter().filter(|step| key_of(step) != Some(key)).cloned().collect();
-            let Some(without) = self.evaluate_candidate(rest, &state.blockers)? else { continue };
+            let Some(without) = self.evaluate_candidate(rest, &state.unfixed_drain_blockers)? else { continue };
             let needs = |subject: &ProblemSubject| is_worse(without.problems.get(subject), state.problems.get(subject));
             let is_needed_by_any = without.problems.keys().any(needs);
             let is_needed = |step: &RemedyStep| match step.changes.iter().all(|change| change.workload().is_some()) {
@@ -385,14 +410,14 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
             };
             let (needed, useless): (Vec<RemedyStep>, Vec<RemedyStep>) =
                 state.steps.iter().cloned().partition(is_needed);
-            // Allow these changes to be tried again, because they may help on additional seeds.
+            // Forget that the removed changes were tried, because they may help on additional seeds.
             for change in useless.iter().flat_map(|step| &step.changes) {
-                self.tried.remove(&change.path());
+                self.tried_values.remove(&change.path());
             }
             if needed.len() == without.steps.len() {
                 state = without;
             } else if !useless.is_empty() {
-                state = self.evaluate_candidate(needed, &state.blockers)?.unwrap_or(state);
+                state = self.evaluate_candidate(needed, &state.unfixed_drain_blockers)?.unwrap_or(state);
             }
         }
         Ok(state)

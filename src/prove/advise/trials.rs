@@ -19,13 +19,13 @@ use crate::world::spec::OnSigterm;
 /// The results of one scenario on some seeds.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TrialResults {
-    pub(super) came: Came,
+    pub(super) totals: Came,
     /// The worst problem of each workload or invariant on any seed, with the causes from all seeds. Accepted problems
     /// are left out.
     pub(super) problems: BTreeMap<ProblemSubject, Problem>,
     /// The failing seeds, each with the workloads or invariants that have a problem. That set is empty for a seed that
     /// only reached a simulation limit.
-    pub(super) failing: Vec<(u64, BTreeSet<ProblemSubject>)>,
+    pub(super) failing_seeds: Vec<(u64, BTreeSet<ProblemSubject>)>,
 }
 
 impl TrialResults {
@@ -38,29 +38,29 @@ impl TrialResults {
             seconds: outcome.upgrade.seconds,
             extra_node_hours: outcome.cost.extra_node_hours,
         };
-        let mut tried = TrialResults { came, ..TrialResults::default() };
+        let mut tried = TrialResults { totals: came, ..TrialResults::default() };
         tried.add_problems(diagnose(index, outcome).into_iter().filter(|problem| !problem.accepted));
         if outcome.verdict != Verdict::Holds {
-            tried.failing.push((seed, tried.problems.keys().cloned().collect()));
+            tried.failing_seeds.push((seed, tried.problems.keys().cloned().collect()));
         }
         tried
     }
 
     /// Adds the results of more seeds.
     pub(super) fn add(&mut self, more: TrialResults) {
-        let (sum, part) = (&mut self.came, more.came);
+        let (sum, part) = (&mut self.totals, more.totals);
         (sum.seeds, sum.failing, sum.lost) = (sum.seeds + part.seeds, sum.failing + part.failing, sum.lost + part.lost);
         sum.exposed_s = sum.exposed_s.max(part.exposed_s);
         sum.seconds = sum.seconds.max(part.seconds);
         sum.extra_node_hours = sum.extra_node_hours.max(part.extra_node_hours);
-        self.failing.extend(more.failing);
+        self.failing_seeds.extend(more.failing_seeds);
         self.add_problems(more.problems.into_values());
     }
 
     pub(super) fn add_problems(&mut self, problems: impl IntoIterator<Item = Problem>) {
         for mut problem in problems {
             if let Some(mut other) = self.problems.remove(&problem.subject) {
-                let rank = |it: &Problem| (std::cmp::Reverse(it.severity), it.evidence.at_risk);
+                let rank = |it: &Problem| (std::cmp::Reverse(it.severity), it.evidence.time_at_risk);
                 if rank(&other) >= rank(&problem) {
                     std::mem::swap(&mut problem, &mut other);
                 }
@@ -72,37 +72,45 @@ impl TrialResults {
     }
 }
 
-/// The number of client groups that adds the cost of one small-cluster event to every simulation event, because each
-/// change to a node or an endpoint updates more groups. An estimate from the `clusters` benchmark.
-const GROUPS_PER_COST: u64 = 16;
+/// Scales the estimated cost of a run: each multiple of this many client groups adds the cost of one small-cluster
+/// event to every simulation event, because node and endpoint changes update more groups. An estimate from the
+/// `clusters` benchmark.
+const CLIENT_GROUPS_PER_EVENT_WEIGHT: u64 = 16;
 
 /// Builds and runs variants of one scenario.
 pub(super) struct TrialRunner<'p, 'c, 'a, 'w> {
-    plan: &'p Scenario,
-    document: String,
+    scenario: &'p Scenario,
+    scenario_toml: String,
     pub(super) runner: &'c BatchRunner<'a, 'w>,
     /// The most simulation events of any run so far.
-    events_per_run: Cell<u64>,
+    max_events_per_run: Cell<u64>,
 }
 
 impl<'p, 'c, 'a, 'w> TrialRunner<'p, 'c, 'a, 'w> {
     pub(super) fn new(plan: &'p Scenario, runner: &'c BatchRunner<'a, 'w>) -> TrialRunner<'p, 'c, 'a, 'w> {
-        TrialRunner { plan, document: scenario::document(plan), runner, events_per_run: Cell::new(1) }
+        TrialRunner {
+            scenario: plan,
+            scenario_toml: scenario::document(plan),
+            runner,
+            max_events_per_run: Cell::new(1),
+        }
     }
 
     /// The cost of the longest run so far, in simulation events of a small cluster. Unlike time, this is the same on
     /// every machine.
     pub(super) fn weighted_events_per_run(&self) -> u64 {
-        self.events_per_run.get().saturating_mul(1 + self.plan.spec.groups.len() as u64 / GROUPS_PER_COST)
+        self.max_events_per_run
+            .get()
+            .saturating_mul(1 + self.scenario.spec.groups.len() as u64 / CLIENT_GROUPS_PER_EVENT_WEIGHT)
     }
 
     /// The scenario with these changes; `None` if it is invalid with them.
     pub(super) fn scenario_with_changes(&self, changes: &[&Change]) -> Option<Scenario> {
         if changes.is_empty() {
-            return Some(self.plan.clone());
+            return Some(self.scenario.clone());
         }
         let sets: Vec<String> = changes.iter().map(|change| format!("{}={}", change.path(), change.value)).collect();
-        scenario::parse_with(&self.plan.name, &self.document, (&sets, None), &self.plan.own).ok()
+        scenario::parse_with(&self.scenario.name, &self.scenario_toml, (&sets, None), &self.scenario.own).ok()
     }
 
     /// Runs each scenario on its seeds, all in parallel.
@@ -132,7 +140,7 @@ impl<'p, 'c, 'a, 'w> TrialRunner<'p, 'c, 'a, 'w> {
             }
             let watch = Watch { stop: Some(stop), ..Watch::default() };
             let outcome = catch_run_failure(seed, Vec::new, || {
-                sim::run_for_needed_results(OutcomeDetailLevel::Findings, plans[at].0, seed, watch)
+                sim::run_with_detail_level(OutcomeDetailLevel::Findings, plans[at].0, seed, watch)
             })?
             .outcome;
             Ok((TrialResults::from_run(seed, &outcome, &indexes[at]), outcome.events))
@@ -140,7 +148,7 @@ impl<'p, 'c, 'a, 'w> TrialRunner<'p, 'c, 'a, 'w> {
         let mut all = [(); N].map(|()| TrialResults::default());
         for ((at, _), ran) in runs.iter().zip(self.runner.map_parallel(&runs, one)) {
             let (tried, events) = ran?;
-            self.events_per_run.set(self.events_per_run.get().max(events));
+            self.max_events_per_run.set(self.max_events_per_run.get().max(events));
             all[*at].add(tried);
         }
         Ok(all)
@@ -151,13 +159,14 @@ impl<'p, 'c, 'a, 'w> TrialRunner<'p, 'c, 'a, 'w> {
 /// instead. `None` if that changes nothing.
 pub(super) fn with_slow_start(plan: &Scenario, apps: impl Iterator<Item = AppId>) -> Option<Scenario> {
     let index = ScenarioIndex::new(plan);
-    let is_slower = |app: &AppId| index.app(*app).start_up.max().is_none_or(|most| most < index.slow_start_up(*app));
+    let is_slower =
+        |app: &AppId| index.app(*app).start_up.max().is_none_or(|most| most < index.slowest_start_up_to_test(*app));
     let mut apps = apps.filter(is_slower).peekable();
     let mut exiting = plan.spec.apps.ids().filter(|app| index.is_assumed_to_ignore_sigterm(*app)).peekable();
     apps.peek().or(exiting.peek())?;
     let mut slow = plan.clone();
     let spec = Arc::make_mut(&mut slow.spec);
-    apps.for_each(|app| spec.apps[app].start_up = Dist::Fixed(index.slow_start_up(app)));
+    apps.for_each(|app| spec.apps[app].start_up = Dist::Fixed(index.slowest_start_up_to_test(app)));
     exiting.for_each(|app| spec.apps[app].on_sigterm = OnSigterm::Exit);
     Some(slow)
 }

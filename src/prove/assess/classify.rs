@@ -10,14 +10,14 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
 
-use super::control::{ControlRunSpec, ControlRuns, ControlSample, InjectedFault, WorstHarm};
+use super::control::{ControlRunSample, ControlRunSpec, ControlRuns, InjectedFault, WorstHarm};
 use super::cost::{Cost, harm_limit_with_tolerance};
-use super::unavoidable::{self, HandoverReplay};
+use super::unavoidable::{self, FailoverReplay};
 use super::violations::{Measure, ViolatingRun, Violation, ViolationClass};
-use crate::base::{ColdSort, Span};
+use crate::base::{DynSort, Span};
 use crate::config::{Value, ValueKind};
 use crate::fault::Target;
-use crate::observe::handovers::{ControlPlaneFailover, ControlPlaneFailoverKind};
+use crate::observe::failovers::{ControlPlaneFailover, ControlPlaneFailoverKind};
 use crate::observe::laws::{self, Objective};
 use crate::prove::comparison::drawn::to_nanos;
 use crate::scenario::{Scenario, Severity};
@@ -27,7 +27,7 @@ use crate::world::ids::AppId;
 
 /// How many of the most harmful control runs (same faults, no upgrade) are repeated, in rotation, with the upgrade's
 /// unavoidable events.
-const MAX_REPLAYED_CONTROLS: usize = 3;
+const MAX_REPLAYED_CONTROL_RUNS: usize = 3;
 
 /// Whether the scenario sets its own limit on the time at risk for this number of faults.
 pub(crate) fn scenario_limits_time_at_risk(plan: &Scenario, fault_count: u32) -> bool {
@@ -36,47 +36,47 @@ pub(crate) fn scenario_limits_time_at_risk(plan: &Scenario, fault_count: u32) ->
 
 /// Compares failing runs with control runs (same faults, no upgrade), for one scenario and one number of faults.
 pub(crate) struct HarmClassifier {
-    controls: ControlRuns,
+    control_runs: ControlRuns,
     objective: Objective,
     /// Invariants that `[objective.faults.N]` limits. Violating one counts even if the faults also do so without an
     /// upgrade.
-    explicit: BTreeSet<&'static str>,
+    explicitly_limited_invariants: BTreeSet<&'static str>,
     /// The workloads whose findings the scenario accepts, each with the accepted severity.
-    accepted: BTreeSet<(AppId, Severity)>,
+    accepted_findings: BTreeSet<(AppId, Severity)>,
     /// The workloads that have their own limit on the time at risk.
-    workload_limits: BTreeMap<AppId, Span>,
+    at_risk_time_limits: BTreeMap<AppId, Span>,
     /// Whether residual risks (unavoidable harm from faults) also refute the plan.
-    strict: bool,
+    fails_on_residual_risk: bool,
     /// Whether a provider runs the control plane and the input says nothing about it.
-    assumed_control_plane: bool,
+    is_control_plane_assumed: bool,
 }
 
 /// The result of classifying one run.
 #[derive(Debug, Default)]
 pub(crate) struct HarmClassification {
     /// The harm that the same faults do without an upgrade, if that had to be measured.
-    pub(crate) ordinary: Option<Cost>,
+    pub(crate) harm_without_upgrade: Option<Cost>,
     /// The run's flaws (avoidable harm from faults) or, if it has none, its worst residual risk (unavoidable harm).
     pub(crate) violations: Vec<Violation>,
 }
 
 /// One way in which a run is worse than the same faults without an upgrade.
 #[derive(Clone, Debug, PartialEq)]
-struct HarmBeyondControl {
-    law: String,
+struct HarmBeyondControlRuns {
+    invariant: String,
     /// The harmed workload, or `None` for the cluster as a whole.
     app: Option<AppId>,
     measure: Measure,
     observed: Span,
 }
 
-impl HarmBeyondControl {
+impl HarmBeyondControlRuns {
     /// The worst value that the exceeded measure has in the control runs (same faults, no upgrade).
     fn worst_value_in_control_runs(&self, controls: &WorstHarm) -> Span {
         match (self.measure, self.app) {
-            (Measure::TotalOutage, Some(app)) => controls.of_workload(app).outage,
-            (Measure::TimeAtRisk, Some(app)) => controls.of_workload(app).at_risk,
-            (Measure::TimeAtRisk, None) => Span::nanos(controls.cost.exposed),
+            (Measure::TotalOutage, Some(app)) => controls.of_workload(app).longest_outage,
+            (Measure::TimeAtRisk, Some(app)) => controls.of_workload(app).time_at_risk,
+            (Measure::TimeAtRisk, None) => Span::nanos(controls.cluster_harm.exposed),
             (Measure::TotalOutage, None) | (Measure::Invariant, _) => Span::ZERO,
         }
     }
@@ -87,41 +87,42 @@ impl HarmBeyondControl {
 struct RunToClassify<'r> {
     outcome: &'r Outcome,
     faults: &'r [InjectedFault<'r>],
-    stop: &'r AtomicBool,
+    cancel_flag: &'r AtomicBool,
 }
 
 /// The worst harm in the control runs (same faults, no upgrade) of one run.
-struct ControlComparison {
-    ordinary: WorstHarm,
+struct ControlRunComparison {
+    without_upgrade: WorstHarm,
     /// The worst harm without an upgrade, including the runs that replay the failovers and reconnections in
     /// `handovers`.
-    replayed: WorstHarm,
-    handovers: Vec<ControlPlaneFailover>,
+    with_replayed_failovers: WorstHarm,
+    failovers: Vec<ControlPlaneFailover>,
 }
 
 impl HarmClassifier {
     /// Creates a classifier. `plan` must already have the objective for this number of faults.
     pub(crate) fn new(plan: &Scenario, faults: u32) -> HarmClassifier {
         HarmClassifier {
-            controls: ControlRuns::new(plan),
+            control_runs: ControlRuns::new(plan),
             objective: plan.objective.clone(),
-            explicit: explicitly_limited_invariants(plan, faults),
-            accepted: accepted_outages_and_errors(plan),
-            workload_limits: plan.time_at_risk_limits().clone(),
-            strict: plan.strict,
-            assumed_control_plane: plan.spec.control_plane.managed && plan.layout.control_plane.hidden,
+            explicitly_limited_invariants: explicitly_limited_invariants(plan, faults),
+            accepted_findings: accepted_outages_and_errors(plan),
+            at_risk_time_limits: plan.time_at_risk_limits().clone(),
+            fails_on_residual_risk: plan.strict,
+            is_control_plane_assumed: plan.spec.control_plane.managed
+                && plan.layout.control_plane.hidden_from_scheduler,
         }
     }
 
     /// A classifier with the same rules for a minimized scenario.
     pub(crate) fn for_minimized_scenario(&self, plan: &Scenario) -> HarmClassifier {
-        let (objective, explicit) = (self.objective.clone(), self.explicit.clone());
+        let (objective, explicit) = (self.objective.clone(), self.explicitly_limited_invariants.clone());
         HarmClassifier {
-            controls: ControlRuns::new(plan),
+            control_runs: ControlRuns::new(plan),
             objective,
-            explicit,
-            accepted: accepted_outages_and_errors(plan),
-            workload_limits: plan.time_at_risk_limits().clone(),
+            explicitly_limited_invariants: explicit,
+            accepted_findings: accepted_outages_and_errors(plan),
+            at_risk_time_limits: plan.time_at_risk_limits().clone(),
             ..*self
         }
     }
@@ -136,22 +137,25 @@ impl HarmClassifier {
         if outcome.verdict != Verdict::Refuted || faults.is_empty() {
             return Ok(HarmClassification::default());
         }
-        let run = RunToClassify { outcome, faults, stop };
-        if !outcome.reasons.iter().any(|reason| self.can_control_runs_excuse(&reason.law)) {
+        let run = RunToClassify { outcome, faults, cancel_flag: stop };
+        if !outcome.reasons.iter().any(|reason| self.is_compared_with_control_runs(&reason.law)) {
             let flaws = self.harm_beyond_control_runs(outcome, &WorstHarm::default());
             return Ok(HarmClassification {
-                ordinary: None,
+                harm_without_upgrade: None,
                 violations: self.build_violations(run, ViolationClass::Flaw, &flaws, None),
             });
         }
-        let sample = self.controls.standard_sample(faults, stop)?;
-        let mut classified = HarmClassification { ordinary: Some(sample.worst.cost.clone()), violations: Vec::new() };
+        let sample = self.control_runs.standard_control_runs(faults, stop)?;
+        let mut classified = HarmClassification {
+            harm_without_upgrade: Some(sample.worst.cluster_harm.clone()),
+            violations: Vec::new(),
+        };
         let mut refuting = Vec::new();
         if !self.harm_beyond_control_runs(outcome, &sample.worst).is_empty() {
-            let compared = self.compare_with_controls(run, &sample)?;
+            let compared = self.compare_with_control_runs(run, &sample)?;
             let (beyond, mut flaws) = (
-                self.harm_beyond_control_runs(outcome, &compared.ordinary),
-                self.harm_beyond_control_runs(outcome, &compared.replayed),
+                self.harm_beyond_control_runs(outcome, &compared.without_upgrade),
+                self.harm_beyond_control_runs(outcome, &compared.with_replayed_failovers),
             );
             let is_providers = self.is_managed_control_plane_risk(faults, &flaws);
             if is_providers {
@@ -162,9 +166,11 @@ impl HarmClassifier {
                 (true, false) => self.build_violations(run, ViolationClass::Unavoidable, &beyond, Some(&compared)),
                 (true, true) => self.build_violations(run, ViolationClass::Provider, &beyond, Some(&compared)),
             };
-            refuting = if self.strict && flaws.is_empty() { beyond } else { flaws };
+            refuting = if self.fails_on_residual_risk && flaws.is_empty() { beyond } else { flaws };
         }
-        let refutes = |law: &str| !self.can_control_runs_excuse(law) || refuting.iter().any(|excess| excess.law == law);
+        let refutes = |law: &str| {
+            !self.is_compared_with_control_runs(law) || refuting.iter().any(|excess| excess.invariant == law)
+        };
         outcome.reasons.retain(|reason| refutes(&reason.law));
         let harms = classified.violations.iter().map(|violation| &violation.example);
         if let Some(worst) =
@@ -181,57 +187,63 @@ impl HarmClassifier {
         Ok(classified)
     }
 
-    /// An objective with fixed limits that a run with this time at risk violates, for a counterexample file.
+    /// Builds the objective for a counterexample file. It has fixed limits in place of the comparison with control runs
+    /// (same faults, no upgrade), chosen so that a run with `time_at_risk` still violates it.
     pub(crate) fn counterexample_objective(&self, control_cost: &Cost, time_at_risk: Option<Span>) -> Objective {
         let mut objective = self.objective.clone();
-        if self.can_control_runs_excuse(laws::NO_EXPOSURE) {
-            let limit = |allowed: Span| control_cost.tolerated_time_at_risk().map(|most| allowed + Span::nanos(most));
+        if self.is_compared_with_control_runs(laws::NO_EXPOSURE) {
+            let limit =
+                |allowed: Span| control_cost.tolerated_time_at_risk_ns().map(|most| allowed + Span::nanos(most));
             let limit = objective.max_exposed.and_then(limit);
-            // No objective key limits a single workload, so harm to one workload is replayed against the fault-free
-            // limit.
+            // An objective cannot limit the time at risk of a single workload. So if only one workload exceeds its
+            // limit, keep the fault-free limit for the replay.
             if time_at_risk.is_none_or(|time_at_risk| limit.is_some_and(|limit| time_at_risk > limit)) {
                 objective.max_exposed = limit;
             }
         }
         let is_ordinary = |law: &str| {
-            law != laws::NO_EXPOSURE && control_cost.laws.contains(law) && self.can_control_runs_excuse(law)
+            law != laws::NO_EXPOSURE && control_cost.laws.contains(law) && self.is_compared_with_control_runs(law)
         };
         objective.laws.retain(|law| !is_ordinary(law));
         objective
     }
 
-    fn can_control_runs_excuse(&self, invariant: &str) -> bool {
-        laws::find(invariant).is_some() && !self.explicit.contains(invariant)
+    fn is_compared_with_control_runs(&self, invariant: &str) -> bool {
+        laws::find(invariant).is_some() && !self.explicitly_limited_invariants.contains(invariant)
     }
 
     /// Whether the only excess harm is requests at risk after faults in a managed control plane that the input does not
     /// describe.
-    fn is_managed_control_plane_risk(&self, faults: &[InjectedFault<'_>], flaws: &[HarmBeyondControl]) -> bool {
-        self.assumed_control_plane
+    fn is_managed_control_plane_risk(&self, faults: &[InjectedFault<'_>], flaws: &[HarmBeyondControlRuns]) -> bool {
+        self.is_control_plane_assumed
             && !flaws.is_empty()
             && faults.iter().all(|(fault, _)| matches!(fault.target, Target::Master(_)))
-            && flaws.iter().all(|flaw| flaw.law == laws::NO_EXPOSURE && self.can_control_runs_excuse(&flaw.law))
+            && flaws
+                .iter()
+                .all(|flaw| flaw.invariant == laws::NO_EXPOSURE && self.is_compared_with_control_runs(&flaw.invariant))
     }
 
     /// The ways in which `outcome` is worse than `controls`, the runs with the same faults but no upgrade.
-    fn harm_beyond_control_runs(&self, outcome: &Outcome, controls: &WorstHarm) -> Vec<HarmBeyondControl> {
-        let mut all: Vec<HarmBeyondControl> = Vec::new();
+    fn harm_beyond_control_runs(&self, outcome: &Outcome, controls: &WorstHarm) -> Vec<HarmBeyondControlRuns> {
+        let mut all: Vec<HarmBeyondControlRuns> = Vec::new();
         for law in outcome.reasons.iter().map(|reason| &reason.law).filter(|law| *law != LIMIT) {
-            let excess = |app, measure, observed| HarmBeyondControl { law: law.clone(), app, measure, observed };
+            let excess =
+                |app, measure, observed| HarmBeyondControlRuns { invariant: law.clone(), app, measure, observed };
             let at_risk = Span::nanos(to_nanos(outcome.requests.exposed_s));
-            if law == laws::NO_EXPOSURE && self.can_control_runs_excuse(law) {
-                let exceeds = |excess: &HarmBeyondControl| self.exceeds_control_harm(excess, controls);
+            if law == laws::NO_EXPOSURE && self.is_compared_with_control_runs(law) {
+                let exceeds = |excess: &HarmBeyondControlRuns| self.exceeds_harm_in_control_runs(excess, controls);
                 let before = all.len();
                 all.extend(outcome.impact.workloads.iter().filter_map(|(app, harm)| {
-                    let measures = [(Measure::TotalOutage, harm.outage), (Measure::TimeAtRisk, harm.at_risk)];
+                    let measures =
+                        [(Measure::TotalOutage, harm.longest_outage), (Measure::TimeAtRisk, harm.time_at_risk)];
                     measures.into_iter().map(|(measure, span)| excess(Some(*app), measure, span)).find(exceeds)
                 }));
                 let overall = Some(excess(None, Measure::TimeAtRisk, at_risk));
                 all.extend(overall.filter(|overall| all.len() == before && exceeds(overall)));
             } else if law == laws::NO_EXPOSURE {
                 all.push(excess(None, Measure::TimeAtRisk, at_risk));
-            } else if !(self.can_control_runs_excuse(law) && controls.cost.laws.contains(law))
-                && all.iter().all(|known| known.law != *law)
+            } else if !(self.is_compared_with_control_runs(law) && controls.cluster_harm.laws.contains(law))
+                && all.iter().all(|known| known.invariant != *law)
             {
                 let etcd = outcome.etcd.as_ref().filter(|_| law == laws::ETCD_QUORUM);
                 all.push(excess(
@@ -244,100 +256,116 @@ impl HarmClassifier {
         all
     }
 
-    fn exceeds_control_harm(&self, excess: &HarmBeyondControl, controls: &WorstHarm) -> bool {
+    fn exceeds_harm_in_control_runs(&self, excess: &HarmBeyondControlRuns, controls: &WorstHarm) -> bool {
         if excess.measure == Measure::Invariant {
-            return !controls.cost.laws.contains(&excess.law);
+            return !controls.cluster_harm.laws.contains(&excess.invariant);
         }
-        let accepts = |severity| excess.app.is_none_or(|app| self.accepted.contains(&(app, severity)));
+        let accepts = |severity| excess.app.is_none_or(|app| self.accepted_findings.contains(&(app, severity)));
         let is_accepted =
             accepts(Severity::Outage) || excess.measure == Measure::TimeAtRisk && accepts(Severity::Errors);
         // Harm that the scenario accepts does not count. If any is accepted, neither does the cluster-wide time at
         // risk, because it includes the accepted workloads.
-        if is_accepted && !self.accepted.is_empty() || excess.app.is_none() && !self.workload_limits.is_empty() {
+        if is_accepted && !self.accepted_findings.is_empty()
+            || excess.app.is_none() && !self.at_risk_time_limits.is_empty()
+        {
             return false;
         }
         let control = excess.worst_value_in_control_runs(controls);
-        let never_recovers = controls.cost.lasts && !control.is_zero();
-        let own = excess.app.and_then(|app| self.workload_limits.get(&app).copied());
+        let never_recovers = controls.cluster_harm.lasts && !control.is_zero();
+        let own = excess.app.and_then(|app| self.at_risk_time_limits.get(&app).copied());
         let limit = own.or(self.objective.max_exposed).unwrap_or_default()
             + Span::nanos(harm_limit_with_tolerance(control.as_nanos()));
         !never_recovers && excess.observed > limit
     }
 
     /// Searches for more control runs (same faults, no upgrade) that do as much harm as `run`, which exceeds those in
-    /// `ordinary`.
-    fn compare_with_controls(
+    /// `standard_controls`.
+    fn compare_with_control_runs(
         &self,
         run: RunToClassify<'_>,
-        ordinary: &ControlSample,
-    ) -> Result<ControlComparison, InternalError> {
+        standard_controls: &ControlRunSample,
+    ) -> Result<ControlRunComparison, InternalError> {
         let harms = |controls: &WorstHarm| {
             let all = self.harm_beyond_control_runs(run.outcome, controls);
             // Harm that follows a loss of etcd quorum always counts, even if the faults do as much without an upgrade.
-            let lost_quorum = all.iter().any(|excess| excess.law == laws::ETCD_QUORUM);
-            all.into_iter().filter(move |excess| !lost_quorum && self.can_control_runs_excuse(&excess.law))
+            let lost_quorum = all.iter().any(|excess| excess.invariant == laws::ETCD_QUORUM);
+            all.into_iter().filter(move |excess| !lost_quorum && self.is_compared_with_control_runs(&excess.invariant))
         };
-        let mut sample = Cow::Borrowed(ordinary);
-        let mut paired = Some(ControlRuns::control_with_same_seed(run.faults, run.outcome.seed));
-        for excess in harms(&ordinary.worst) {
-            let on_hosts =
-                excess.app.map(|app| self.controls.controls_on_workload_nodes(app, run.faults)).unwrap_or_default();
+        let mut sample = Cow::Borrowed(standard_controls);
+        let mut paired = Some(ControlRuns::control_run_with_same_seed(run.faults, run.outcome.seed));
+        for excess in harms(&standard_controls.worst) {
+            let on_hosts = excess
+                .app
+                .map(|app| self.control_runs.control_runs_on_workload_nodes(app, run.faults))
+                .unwrap_or_default();
             for trial in paired.take().into_iter().chain(on_hosts) {
-                if self.exceeds_control_harm(&excess, &sample.worst)
-                    && let Some(measured) = self.controls.run_additional_control(trial, run.faults, run.stop)?
+                if self.exceeds_harm_in_control_runs(&excess, &sample.worst)
+                    && let Some(measured) =
+                        self.control_runs.run_additional_control_run(trial, run.faults, run.cancel_flag)?
                 {
                     sample.to_mut().add(measured);
                 }
             }
         }
         let injected = run.faults.iter().map(|(_, at)| *at).min().unwrap_or_default();
-        let handovers = unavoidable::overlapping_handovers(&run.outcome.impact, injected);
+        let handovers = unavoidable::overlapping_failovers(&run.outcome.impact, injected);
         let mut replayed = sample.worst.clone();
         for excess in harms(&sample.worst).filter(|_| !handovers.is_empty()) {
-            for (replay, trial) in HandoverReplay::for_each_time_shift(&handovers)
-                .zip(controls_to_replay(&sample, &excess).into_iter().cycle())
+            for (replay, trial) in FailoverReplay::for_each_time_shift(&handovers)
+                .zip(control_runs_to_replay(&sample, &excess).into_iter().cycle())
             {
-                if self.exceeds_control_harm(&excess, &replayed)
-                    && let Some(measured) =
-                        self.controls.simulate_control_run(trial.clone(), run.faults, Some(replay), run.stop)?
+                if self.exceeds_harm_in_control_runs(&excess, &replayed)
+                    && let Some(measured) = self.control_runs.simulate_control_run(
+                        trial.clone(),
+                        run.faults,
+                        Some(replay),
+                        run.cancel_flag,
+                    )?
                 {
                     replayed.merge_max(&measured.harm);
                 }
             }
         }
-        Ok(ControlComparison { ordinary: sample.worst.clone(), replayed, handovers })
+        Ok(ControlRunComparison {
+            without_upgrade: sample.worst.clone(),
+            with_replayed_failovers: replayed,
+            failovers: handovers,
+        })
     }
 
     fn build_violations(
         &self,
         run: RunToClassify<'_>,
         class: ViolationClass,
-        excesses: &[HarmBeyondControl],
-        compared: Option<&ControlComparison>,
+        excesses: &[HarmBeyondControlRuns],
+        compared: Option<&ControlRunComparison>,
     ) -> Vec<Violation> {
-        let spec = self.controls.spec();
-        let had = |kind| compared.is_some_and(|compared| compared.handovers.iter().any(|other| other.kind == kind));
-        let violation = |excess: &HarmBeyondControl| {
-            let compared =
-                compared.filter(|_| self.can_control_runs_excuse(&excess.law) && excess.measure != Measure::Invariant);
-            let replayed = compared.filter(|compared| !compared.handovers.is_empty());
+        let spec = self.control_runs.cluster_spec();
+        let had = |kind| compared.is_some_and(|compared| compared.failovers.iter().any(|other| other.kind == kind));
+        let violation = |excess: &HarmBeyondControlRuns| {
+            let compared = compared.filter(|_| {
+                self.is_compared_with_control_runs(&excess.invariant) && excess.measure != Measure::Invariant
+            });
+            let replayed = compared.filter(|compared| !compared.failovers.is_empty());
             let example = ViolatingRun {
                 seed: run.outcome.seed,
                 faults: run.faults.iter().map(|(fault, _)| fault.keys(spec)).collect(),
                 at_ns: run.faults.first().map_or(0, |(_, at)| at.nanos()),
-                invariant: excess.law.clone(),
+                invariant: excess.invariant.clone(),
                 measure: excess.measure,
                 workload: excess.app.map(|app| spec.apps[app].name.clone()),
                 observed_ns: excess.observed.as_nanos(),
-                control_ns: compared.map(|compared| excess.worst_value_in_control_runs(&compared.ordinary).as_nanos()),
-                replayed_ns: replayed.map(|compared| excess.worst_value_in_control_runs(&compared.replayed).as_nanos()),
+                control_ns: compared
+                    .map(|compared| excess.worst_value_in_control_runs(&compared.without_upgrade).as_nanos()),
+                replayed_ns: replayed
+                    .map(|compared| excess.worst_value_in_control_runs(&compared.with_replayed_failovers).as_nanos()),
                 failover: had(ControlPlaneFailoverKind::LeaderFailover),
                 reconnection: had(ControlPlaneFailoverKind::ApiReconnection),
                 lost: run.outcome.requests.lost,
             };
             Violation::new(class, run.faults, example)
         };
-        let lost_quorum = excesses.iter().find(|excess| excess.law == laws::ETCD_QUORUM);
+        let lost_quorum = excesses.iter().find(|excess| excess.invariant == laws::ETCD_QUORUM);
         match (class, lost_quorum) {
             (ViolationClass::Flaw, Some(cause)) => vec![violation(cause)],
             (ViolationClass::Flaw, None) => excesses.iter().map(violation).collect(),
@@ -354,23 +382,23 @@ fn accepted_outages_and_errors(plan: &Scenario) -> BTreeSet<(AppId, Severity)> {
 
 /// The control runs (same faults, no upgrade) that harmed the workload most, to repeat with the upgrade's unavoidable
 /// leader failovers and API reconnections.
-fn controls_to_replay<'s>(sample: &'s ControlSample, excess: &HarmBeyondControl) -> Vec<&'s ControlRunSpec> {
-    let at_risk = HarmBeyondControl { measure: Measure::TimeAtRisk, ..excess.clone() };
+fn control_runs_to_replay<'s>(sample: &'s ControlRunSample, excess: &HarmBeyondControlRuns) -> Vec<&'s ControlRunSpec> {
+    let at_risk = HarmBeyondControlRuns { measure: Measure::TimeAtRisk, ..excess.clone() };
     let is_harmless = at_risk.worst_value_in_control_runs(&sample.worst).is_zero();
     let mut runs: Vec<_> = sample
         .runs
         .iter()
         .filter(|run| is_harmless || !at_risk.worst_value_in_control_runs(&run.harm).is_zero())
         .collect();
-    runs.cold_sort_by_key(|run| {
+    runs.dyn_sort_by_key(|run| {
         Reverse((excess.worst_value_in_control_runs(&run.harm), at_risk.worst_value_in_control_runs(&run.harm)))
     });
-    runs.into_iter().take(MAX_REPLAYED_CONTROLS).map(|run| &run.trial).collect()
+    runs.into_iter().take(MAX_REPLAYED_CONTROL_RUNS).map(|run| &run.parameters).collect()
 }
 
 /// The invariants that the scenario's `[objective.faults.N]` table for this number of faults sets a limit for.
 fn explicitly_limited_invariants(plan: &Scenario, fault_count: u32) -> BTreeSet<&'static str> {
-    const LIMITS: [(&str, &str); 7] = [
+    const INVARIANTS_BY_OBJECTIVE_KEY: [(&str, &str); 7] = [
         ("max_lost", laws::NO_LOSS),
         ("max_exposed", laws::NO_EXPOSURE),
         ("quorum_breaks", laws::ETCD_QUORUM),
@@ -388,5 +416,5 @@ fn explicitly_limited_invariants(plan: &Scenario, fault_count: u32) -> BTreeSet<
         plan.objective_with_faults.iter().rev().map(|(number, _)| *number).find(|number| *number <= fault_count);
     let own = tables.zip(number).and_then(|(tables, number)| table(tables.get(&number.to_string())));
     let given = |(key, _): &&(&str, &'static str)| own.as_ref().is_some_and(|own| own.get(key).is_some());
-    LIMITS.iter().filter(given).map(|(_, law)| *law).collect()
+    INVARIANTS_BY_OBJECTIVE_KEY.iter().filter(given).map(|(_, law)| *law).collect()
 }

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use super::cost::Cost;
 use super::outage;
-use super::unavoidable::HandoverReplay;
+use super::unavoidable::FailoverReplay;
 use crate::base::{Span, Time, Version};
 use crate::fault::{FaultSpec, Target, Trigger};
 use crate::prove::comparison::drawn::to_nanos;
@@ -30,12 +30,12 @@ const MIN_CONTROL_RUNS: usize = 6;
 const MAX_CONTROL_RUNS: usize = 48;
 /// How many of a workload's nodes get their own control run (same faults, no upgrade) if the default control runs may have
 /// injected the fault only into other nodes.
-const MAX_TARGETED_NODES: u32 = 4;
+const MAX_CONTROL_RUN_NODES_PER_WORKLOAD: u32 = 4;
 /// Time from the start of a control run (same faults, no upgrade) to its first fault.
-const WARM_UP: Span = Span::mins(2);
+const CONTROL_RUN_WARM_UP: Span = Span::mins(2);
 /// How much later each further control run (same faults, no upgrade) injects its faults. Not a multiple of any
 /// component's period.
-const INJECTION_STAGGER: Span = Span::millis(7_300);
+const CONTROL_RUN_INJECTION_STAGGER: Span = Span::millis(7_300);
 
 /// A fault and the time at which the run under test injected it.
 pub(crate) type InjectedFault<'f> = (&'f FaultSpec, Time);
@@ -44,10 +44,10 @@ pub(crate) type InjectedFault<'f> = (&'f FaultSpec, Time);
 #[derive(Clone, Debug)]
 pub(crate) struct ControlRunSpec {
     /// Selects the cluster before or after the upgrade, as an index into [`ControlRuns::clusters`].
-    cluster: usize,
+    cluster_index: usize,
     seed: u64,
-    /// The injection time, in steps of [`INJECTION_STAGGER`].
-    stagger: u64,
+    /// The injection time, in steps of [`CONTROL_RUN_INJECTION_STAGGER`].
+    injection_delay_steps: u64,
     /// The target of each fault.
     targets: Vec<Target>,
 }
@@ -55,7 +55,7 @@ pub(crate) struct ControlRunSpec {
 /// The result of one control run (same faults, no upgrade).
 #[derive(Clone, Debug)]
 pub(crate) struct ControlRunResult {
-    pub(crate) trial: ControlRunSpec,
+    pub(crate) parameters: ControlRunSpec,
     pub(crate) harm: WorstHarm,
 }
 
@@ -63,33 +63,33 @@ pub(crate) struct ControlRunResult {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct WorstHarm {
     /// The harm to the cluster as a whole.
-    pub(crate) cost: Cost,
-    workloads: BTreeMap<AppId, ClientHarm>,
+    pub(crate) cluster_harm: Cost,
+    workload_harm: BTreeMap<AppId, ClientHarm>,
 }
 
 impl WorstHarm {
     pub(crate) fn of_workload(&self, app: AppId) -> ClientHarm {
-        self.workloads.get(&app).copied().unwrap_or_default()
+        self.workload_harm.get(&app).copied().unwrap_or_default()
     }
 
     pub(crate) fn merge_max(&mut self, other: &WorstHarm) {
-        self.cost.exposed = self.cost.exposed.max(other.cost.exposed);
-        self.cost.lasts |= other.cost.lasts;
-        self.cost.laws.extend(other.cost.laws.iter().cloned());
-        for (app, harm) in &other.workloads {
-            self.workloads.entry(*app).or_default().merge_max(*harm);
+        self.cluster_harm.exposed = self.cluster_harm.exposed.max(other.cluster_harm.exposed);
+        self.cluster_harm.lasts |= other.cluster_harm.lasts;
+        self.cluster_harm.laws.extend(other.cluster_harm.laws.iter().cloned());
+        for (app, harm) in &other.workload_harm {
+            self.workload_harm.entry(*app).or_default().merge_max(*harm);
         }
     }
 }
 
 /// A set of control runs (same faults, no upgrade).
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ControlSample {
+pub(crate) struct ControlRunSample {
     pub(crate) runs: Vec<Arc<ControlRunResult>>,
     pub(crate) worst: WorstHarm,
 }
 
-impl ControlSample {
+impl ControlRunSample {
     pub(crate) fn add(&mut self, run: Arc<ControlRunResult>) {
         self.worst.merge_max(&run.harm);
         self.runs.push(run);
@@ -101,16 +101,16 @@ pub(crate) struct ControlRuns {
     /// The cluster before the upgrade and, if the version changes, after it.
     clusters: Vec<ClusterWithoutUpgrade>,
     /// The standard control runs (same faults, no upgrade) of single faults, by fault kind and class of target.
-    samples: Mutex<BTreeMap<String, Arc<ControlSample>>>,
+    standard_run_cache: Mutex<BTreeMap<String, Arc<ControlRunSample>>>,
     /// Additional control runs (same faults, no upgrade) of single faults, by fault kind and run parameters.
-    additional: Mutex<BTreeMap<String, Option<Arc<ControlRunResult>>>>,
+    additional_run_cache: Mutex<BTreeMap<String, Option<Arc<ControlRunResult>>>>,
 }
 
 /// The cluster at one version, with no upgrade.
 struct ClusterWithoutUpgrade {
-    plan: Scenario,
+    scenario: Scenario,
     /// The initial state for each seed from 1. Placing all pods costs more than simulating the run itself.
-    starts: [OnceLock<Result<Simulation, InternalError>>; MIN_CONTROL_RUNS],
+    initial_states: [OnceLock<Result<Simulation, InternalError>>; MIN_CONTROL_RUNS],
 }
 
 impl ControlRuns {
@@ -119,29 +119,31 @@ impl ControlRuns {
         let mut versions = vec![plane.from, plane.to];
         versions.dedup();
         let clusters = versions.into_iter().map(|version| ClusterWithoutUpgrade::new(plan, version)).collect();
-        ControlRuns { clusters, samples: Mutex::default(), additional: Mutex::default() }
+        ControlRuns { clusters, standard_run_cache: Mutex::default(), additional_run_cache: Mutex::default() }
     }
 
-    pub(crate) fn spec(&self) -> &Spec {
-        &self.clusters[0].plan.spec
+    pub(crate) fn cluster_spec(&self) -> &Spec {
+        &self.clusters[0].scenario.spec
     }
 
     /// The standard set of control runs (same faults, no upgrade) for these faults. The intervals between the faults
     /// are preserved.
-    pub(crate) fn standard_sample(
+    pub(crate) fn standard_control_runs(
         &self,
         faults: &[InjectedFault<'_>],
         stop: &AtomicBool,
-    ) -> Result<Arc<ControlSample>, InternalError> {
-        let alike: Vec<Vec<Target>> =
-            faults.iter().map(|(fault, _)| Aimed::equivalent_targets(fault.kind, fault.target, self.spec())).collect();
+    ) -> Result<Arc<ControlRunSample>, InternalError> {
+        let alike: Vec<Vec<Target>> = faults
+            .iter()
+            .map(|(fault, _)| Aimed::equivalent_targets(fault.kind, fault.target, self.cluster_spec()))
+            .collect();
         let key = match faults {
             [(fault, _)] => Some(format!("{} {:?}", fault.kind.entry.name, alike[0][0])),
             _ => None,
         };
-        get_cached_or_compute(&self.samples, key, || {
+        get_cached_or_compute(&self.standard_run_cache, key, || {
             let targets = alike.iter().map(Vec::len).max().unwrap_or(1);
-            let mut sample = ControlSample::default();
+            let mut sample = ControlRunSample::default();
             for (cluster, index) in (0..self.clusters.len()).flat_map(|cluster| {
                 (0..targets.clamp(MIN_CONTROL_RUNS, MAX_CONTROL_RUNS)).map(move |index| (cluster, index))
             }) {
@@ -150,7 +152,8 @@ impl ControlRuns {
                 // The seed decides pod placement, so it changes only after every target has been hit.
                 let seed = (index / targets) as u64 + 1;
                 let targets = alike.iter().enumerate().map(target).collect();
-                let trial = ControlRunSpec { cluster, seed, stagger: index as u64, targets };
+                let trial =
+                    ControlRunSpec { cluster_index: cluster, seed, injection_delay_steps: index as u64, targets };
                 self.simulate_control_run(trial, faults, None, stop)?
                     .into_iter()
                     .for_each(|run| sample.add(Arc::new(run)));
@@ -161,46 +164,60 @@ impl ControlRuns {
 
     /// The control run (same faults, no upgrade) that has the same seed, and therefore initial pod placement, and the
     /// same fault targets as the run under test.
-    pub(crate) fn control_with_same_seed(faults: &[InjectedFault<'_>], seed: u64) -> ControlRunSpec {
-        ControlRunSpec { cluster: 0, seed, stagger: 0, targets: faults.iter().map(|(fault, _)| fault.target).collect() }
+    pub(crate) fn control_run_with_same_seed(faults: &[InjectedFault<'_>], seed: u64) -> ControlRunSpec {
+        ControlRunSpec {
+            cluster_index: 0,
+            seed,
+            injection_delay_steps: 0,
+            targets: faults.iter().map(|(fault, _)| fault.target).collect(),
+        }
     }
 
     /// Runs without an upgrade that aim the node faults at the nodes of one workload. Empty if the standard runs
     /// already cover those nodes.
-    pub(crate) fn controls_on_workload_nodes(&self, app: AppId, faults: &[InjectedFault<'_>]) -> Vec<ControlRunSpec> {
+    pub(crate) fn control_runs_on_workload_nodes(
+        &self,
+        app: AppId,
+        faults: &[InjectedFault<'_>],
+    ) -> Vec<ControlRunSpec> {
         let is_node = |target: Target| matches!(target, Target::Machine { .. });
-        let nodes: u32 = self.spec().pools.iter().map(|pool| pool.count).sum();
+        let nodes: u32 = self.cluster_spec().pools.iter().map(|pool| pool.count).sum();
         if !faults.iter().any(|(fault, _)| is_node(fault.target))
             || faults.len() == 1 && nodes as usize <= MAX_CONTROL_RUNS
         {
             return Vec::new();
         }
-        let replicas = self.spec().apps[app].replicas;
+        let replicas = self.cluster_spec().apps[app].replicas;
         let trial = |first: u32| {
             let target = |(ordinal, (fault, _)): (u32, &InjectedFault<'_>)| match is_node(fault.target) {
                 true => Target::HostOf { app, ordinal: ordinal % replicas },
                 false => fault.target,
             };
             let targets = (first..).zip(faults).map(target).collect();
-            ControlRunSpec { cluster: self.clusters.len() - 1, seed: 1, stagger: u64::from(first), targets }
+            ControlRunSpec {
+                cluster_index: self.clusters.len() - 1,
+                seed: 1,
+                injection_delay_steps: u64::from(first),
+                targets,
+            }
         };
-        (0..replicas.min(MAX_TARGETED_NODES)).map(trial).collect()
+        (0..replicas.min(MAX_CONTROL_RUN_NODES_PER_WORKLOAD)).map(trial).collect()
     }
 
     /// Simulates a control run (same faults, no upgrade) beyond the standard set. `None` if the cluster cannot become
     /// healthy.
-    pub(crate) fn run_additional_control(
+    pub(crate) fn run_additional_control_run(
         &self,
-        trial: ControlRunSpec,
+        parameters: ControlRunSpec,
         faults: &[InjectedFault<'_>],
         stop: &AtomicBool,
     ) -> Result<Option<Arc<ControlRunResult>>, InternalError> {
         let key = match faults {
-            [(fault, _)] if trial.seed == 1 => Some(format!("{} {trial:?}", fault.kind.entry.name)),
+            [(fault, _)] if parameters.seed == 1 => Some(format!("{} {parameters:?}", fault.kind.entry.name)),
             _ => None,
         };
-        get_cached_or_compute(&self.additional, key, || {
-            Ok(self.simulate_control_run(trial, faults, None, stop)?.map(Arc::new))
+        get_cached_or_compute(&self.additional_run_cache, key, || {
+            Ok(self.simulate_control_run(parameters, faults, None, stop)?.map(Arc::new))
         })
     }
 
@@ -208,27 +225,27 @@ impl ControlRuns {
     /// `replay`. `None` if the cluster cannot become healthy.
     pub(crate) fn simulate_control_run(
         &self,
-        trial: ControlRunSpec,
+        parameters: ControlRunSpec,
         faults: &[InjectedFault<'_>],
-        replay: Option<HandoverReplay<'_>>,
+        replay: Option<FailoverReplay<'_>>,
         stop: &AtomicBool,
     ) -> Result<Option<ControlRunResult>, InternalError> {
         let first = faults.iter().map(|(_, at)| *at).min().unwrap_or_default();
-        let begin = Time::ZERO + WARM_UP + INJECTION_STAGGER * trial.stagger;
+        let begin = Time::ZERO + CONTROL_RUN_WARM_UP + CONTROL_RUN_INJECTION_STAGGER * parameters.injection_delay_steps;
         let moved = |at: Time| Time::from_nanos((begin.nanos() + at.nanos()).saturating_sub(first.nanos()));
         let over = faults.iter().map(|(fault, at)| moved(*at) + fault.lasting.unwrap_or_default()).max();
-        let cluster = &self.clusters[trial.cluster];
+        let cluster = &self.clusters[parameters.cluster_index];
         let plan = cluster.scenario_with_recovery_time(over.unwrap_or(begin));
-        let mut run = match cluster.start_simulation(&plan, trial.seed) {
+        let mut run = match cluster.start_simulation(&plan, parameters.seed) {
             Err(InternalError::NeverHealthy(_)) => return Ok(None),
             run => run?,
         };
-        for ((fault, at), target) in faults.iter().zip(&trial.targets) {
+        for ((fault, at), target) in faults.iter().zip(&parameters.targets) {
             let (at, target) = (moved(*at), *target);
             run.add_fault(FaultSpec { target, trigger: Trigger::At(at), ..(*fault).clone() }, Some(at));
         }
         let failing =
-            trial.targets.iter().find_map(|it| if let Target::Master(master) = it { Some(*master) } else { None });
+            parameters.targets.iter().find_map(|it| if let Target::Master(master) = it { Some(*master) } else { None });
         for (at, change) in replay.map(|replay| replay.scripted_changes(&plan.spec, failing)).unwrap_or_default() {
             run.schedule_scripted_change(moved(at), change);
         }
@@ -240,7 +257,10 @@ impl ControlRuns {
         let outcome = run.with_totals_only().complete(&plan, Watch::default())?.outcome;
         let laws: BTreeSet<String> = outcome.reasons.into_iter().map(|reason| reason.law).collect();
         let cost = Cost { exposed: to_nanos(outcome.requests.exposed_s), lasts, laws };
-        Ok(Some(ControlRunResult { trial, harm: WorstHarm { cost, workloads: outcome.impact.workloads } }))
+        Ok(Some(ControlRunResult {
+            parameters,
+            harm: WorstHarm { cluster_harm: cost, workload_harm: outcome.impact.workloads },
+        }))
     }
 }
 
@@ -254,12 +274,12 @@ impl ClusterWithoutUpgrade {
         plan.faults.clear();
         // Drop the TOML table: every run would clone it, and this scenario is never written to a file.
         plan.table.entries.clear();
-        ClusterWithoutUpgrade { plan, starts: Default::default() }
+        ClusterWithoutUpgrade { scenario: plan, initial_states: Default::default() }
     }
 
     /// The scenario with a time limit that lets the cluster recover from faults that are over at `faults_end`.
     fn scenario_with_recovery_time(&self, faults_end: Time) -> Scenario {
-        let mut plan = self.plan.clone();
+        let mut plan = self.scenario.clone();
         let spec = Arc::make_mut(&mut plan.spec);
         spec.horizon =
             faults_end.since(Time::ZERO) + settles_within(spec) + outage::dead_connection_timeout(spec) + spec.tail;
@@ -268,7 +288,7 @@ impl ClusterWithoutUpgrade {
 
     fn start_simulation(&self, plan: &Scenario, seed: u64) -> Result<Simulation, InternalError> {
         let new = || Simulation::new(plan, seed, false);
-        match usize::try_from(seed.wrapping_sub(1)).ok().and_then(|index| self.starts.get(index)) {
+        match usize::try_from(seed.wrapping_sub(1)).ok().and_then(|index| self.initial_states.get(index)) {
             Some(start) => Ok(start.get_or_init(new).as_ref().map_err(Clone::clone)?.with_time_limit_of(plan)),
             None => new(),
         }
@@ -301,8 +321,8 @@ mod tests {
         let crash = ["fault=[{ kind = 'pod-crash', target = 'web-0', at = '10s' }]".to_owned()];
         let plan = scenario::parse("book.toml", shipped::find("book-ch18").unwrap().text, &crash, None).unwrap();
         let controls = ControlRuns::new(&plan);
-        let sample = |stop| controls.standard_sample(&[(&plan.faults[0], Time::ZERO)], &AtomicBool::new(stop));
+        let sample = |stop| controls.standard_control_runs(&[(&plan.faults[0], Time::ZERO)], &AtomicBool::new(stop));
         assert!(matches!(sample(true), Err(InternalError::Stopped { at }) if at == Time::ZERO));
-        assert!(sample(false).unwrap().worst.cost.exposed > 0);
+        assert!(sample(false).unwrap().worst.cluster_harm.exposed > 0);
     }
 }

@@ -20,7 +20,7 @@ pub struct Cost {
 impl Cost {
     /// The longest time at risk that the faults alone explain, in nanoseconds. `None` if a run without an upgrade never
     /// recovered.
-    pub(in crate::prove) fn tolerated_time_at_risk(&self) -> Option<u64> {
+    pub(in crate::prove) fn tolerated_time_at_risk_ns(&self) -> Option<u64> {
         (!self.lasts).then_some(harm_limit_with_tolerance(self.exposed))
     }
 }
@@ -29,12 +29,12 @@ impl Cost {
 /// argument and the result are in nanoseconds. A fault's timing alone moves the harm by up to one node lease renewal
 /// plus an estimated eighth. If `control_harm_ns` is zero, there is no tolerance.
 pub(in crate::prove) const fn harm_limit_with_tolerance(control_harm_ns: u64) -> u64 {
-    if control_harm_ns == 0 { 0 } else { control_harm_ns + LEASE_PERIOD.as_nanos() + control_harm_ns / 8 }
+    if control_harm_ns == 0 { 0 } else { control_harm_ns + NODE_LEASE_RENEW_PERIOD.as_nanos() + control_harm_ns / 8 }
 }
 
 /// How often a kubelet renews its node's lease: a quarter of `nodeLeaseDurationSeconds` (40 s). Source: kubernetes
 /// `pkg/kubelet/kubelet.go`, nodeLeaseRenewIntervalFraction.
-const LEASE_PERIOD: Span = Span::secs(10);
+const NODE_LEASE_RENEW_PERIOD: Span = Span::secs(10);
 
 /// The time at risk that some kinds of fault cause, without and with the upgrade.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -26,11 +26,11 @@ const MAX_DIAGNOSIS_REPLAYS: usize = 32;
 /// The most flaws (avoidable harm from faults) for which a proof tests fixes. `advise --faults 1` covers all flaws.
 const MAX_FLAWS_TO_FIX: usize = 4;
 /// The most candidate fixes that a proof tests in all. Each test takes about as long as injecting one fault kind.
-const CANDIDATES_MAX: usize = 6;
+const MAX_CANDIDATE_FIXES: usize = 6;
 /// The most remedies that are combined into the fix of one flaw (avoidable harm from a fault).
 const MAX_REMEDIES_PER_FIX: usize = 3;
 /// The number of random seeds that a quick proof samples in addition to its enumerated injection points.
-const QUICK_SEEDS: u64 = 8;
+const QUICK_PROOF_SEEDS: u64 = 8;
 
 /// Diagnoses the flaws (avoidable harm from faults). The result has one entry per flaw, which is `None` if the flaw's
 /// run was not replayed.
@@ -71,18 +71,23 @@ fn problem_behind_flaw(flaw: &Risk, problems: &[Problem], index: &ScenarioIndex<
         (ProblemSubject::Cluster(_), Some(_)) => false,
     };
     // The findings blame the workload that dropped the requests, which may be a proxy in front of the harmed workload.
-    let worst = || problems.iter().filter(|it| it.subject.workload().is_some()).max_by_key(|it| it.evidence.at_risk);
+    let worst =
+        || problems.iter().filter(|it| it.subject.workload().is_some()).max_by_key(|it| it.evidence.time_at_risk);
     let mut problem = problems.iter().find(is_named).or_else(worst)?.clone();
     let has = |causes: &[Cause]| problem.causes.iter().any(|cause| causes.contains(cause));
-    // A fault on a node that runs none of the workload's pods can make those pods unready only through their kubelets.
+    // If the fault hits a control-plane node, which runs none of the workload's pods, then running pods can only have
+    // become NotReady because their kubelets lost the API server.
     let is_stranded = flaw.control_plane
         && problem.evidence.downtime.as_ref().is_some_and(Downtime::had_running_pod)
-        && problem.subject.workload().is_some_and(|app| !index.plan.layout.group_allows(&index.plan.spec, app, None));
+        && problem
+            .subject
+            .workload()
+            .is_some_and(|app| !index.plan.layout.node_group_allows_workload(&index.plan.spec, app, None));
     let main = match example.measure {
-        Measure::Invariant if example.invariant == laws::ETCD_QUORUM => Some(Cause::NoSpareMember),
+        Measure::Invariant if example.invariant == laws::ETCD_QUORUM => Some(Cause::NoSpareEtcdMember),
         Measure::Invariant if example.invariant == laws::APP_QUORUM => Some(Cause::NoSpareAppMember),
         Measure::Invariant => None,
-        _ if is_stranded => Some(Cause::StrandedKubelets),
+        _ if is_stranded => Some(Cause::KubeletsOnFailedApiServer),
         _ if has(&[Cause::SingleReplica, Cause::PdbBypassed]) => None,
         _ if flaw.control_plane && has(&[Cause::NoPreStop, Cause::ShortPreStop, Cause::ShortLameduck]) => {
             Some(Cause::SlowEndpointUpdate)
@@ -109,8 +114,13 @@ pub(crate) fn add_causes_and_fixes(
     problems: &[Option<Problem>],
     work: Option<&Work<'_>>,
 ) -> Result<(), Failed> {
-    let mut tester =
-        work.map(|work| FixTester { plan, ask: request, work, results: BTreeMap::new(), quorum_fix: None });
+    let mut tester = work.map(|work| FixTester {
+        scenario: plan,
+        proof_options: request,
+        execution_options: work,
+        remaining_risks_by_fix: BTreeMap::new(),
+        quorum_fix: None,
+    });
     for (rank, (flaw, problem)) in flaws.iter_mut().zip(problems).enumerate() {
         let Some((problem, cause)) = problem.as_ref().and_then(|it| Some((it, it.causes.first()?.description())))
         else {
@@ -134,66 +144,76 @@ pub(crate) fn add_causes_and_fixes(
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct FixProofCacheKey {
     /// The fix as `--set` arguments.
-    set: Vec<String>,
+    set_arguments: Vec<String>,
     fault_kind: &'static str,
     /// Whether the fix must also be tested on random seeds. See [`Risk::needs_sampling`].
-    is_sampled: bool,
+    needs_sampling: bool,
 }
 
 /// Tests remedies for a flaw (avoidable harm from a fault) at all injection points of the fault kind in the flaw's
 /// worst run.
 struct FixTester<'a, 'w> {
-    plan: &'a Scenario,
-    ask: &'a Ask,
-    work: &'a Work<'w>,
+    scenario: &'a Scenario,
+    proof_options: &'a Ask,
+    execution_options: &'a Work<'w>,
     /// The flaws that remain with each tested fix. `None` if the scenario then fails without faults.
-    results: BTreeMap<FixProofCacheKey, Option<Vec<Risk>>>,
+    remaining_risks_by_fix: BTreeMap<FixProofCacheKey, Option<Vec<Risk>>>,
     /// The tested changes that keep etcd's quorum, and the scenario with them.
     quorum_fix: Option<(Vec<Change>, Scenario)>,
 }
 
 impl FixTester<'_, '_> {
     fn find_fix(&mut self, flaw: &Risk, problem: &Problem) -> Result<Option<Fix>, Failed> {
-        let Some(kind) = worst_fault_kind(flaw, self.ask) else { return Ok(None) };
-        let document = scenario::document(self.plan);
+        let Some(kind) = fault_kind_of_worst_run(flaw, self.proof_options) else { return Ok(None) };
+        let document = scenario::document(self.scenario);
         // No workload change helps while etcd has lost quorum, so test the workload's fix on top of the control-plane
         // fix.
         let base = self.quorum_fix.clone().filter(|_| flaw.control_plane);
-        let (mut changes, mut changed) = base.unwrap_or_else(|| (Vec::new(), self.plan.clone()));
+        let (mut changes, mut changed) = base.unwrap_or_else(|| (Vec::new(), self.scenario.clone()));
         for _ in 0..MAX_REMEDIES_PER_FIX {
             let remedy = ScenarioIndex::new(&changed).remedy_for_causes(problem.subject.workload(), &problem.causes);
-            let Some(step) = std::iter::once(remedy.standard).chain(remedy.alternatives).find(|it| !it.is_empty())
+            let Some(step) =
+                std::iter::once(remedy.best_practices).chain(remedy.alternatives).find(|it| !it.is_empty())
             else {
                 break;
             };
             changes.retain(|old| step.iter().all(|new| new.path() != old.path()));
             changes.extend(step);
             let set: Vec<String> = changes.iter().map(|change| format!("{}={}", change.path(), change.value)).collect();
-            let Ok(plan) = scenario::parse_with(&self.plan.name, &document, (&set, None), &self.plan.own) else {
+            let Ok(plan) = scenario::parse_with(&self.scenario.name, &document, (&set, None), &self.scenario.own)
+            else {
                 break;
             };
             changed = plan;
-            let key =
-                FixProofCacheKey { set: set.clone(), fault_kind: kind.entry.name, is_sampled: flaw.needs_sampling };
-            if !self.results.contains_key(&key) {
-                if self.results.len() == CANDIDATES_MAX {
+            let key = FixProofCacheKey {
+                set_arguments: set.clone(),
+                fault_kind: kind.entry.name,
+                needs_sampling: flaw.needs_sampling,
+            };
+            if !self.remaining_risks_by_fix.contains_key(&key) {
+                if self.remaining_risks_by_fix.len() == MAX_CANDIDATE_FIXES {
                     break;
                 }
-                (self.work.progress)(progress::FIXES_STAGE, self.results.len() as u64, 0);
+                (self.execution_options.progress)(progress::FIXES_STAGE, self.remaining_risks_by_fix.len() as u64, 0);
                 let ask = match flaw.needs_sampling {
-                    true => {
-                        Ask { faults: 1, kinds: vec![kind], statics: false, faults_per_hour: None, ..self.ask.clone() }
-                    }
-                    false => Ask { laws: self.ask.laws.clone(), ..quick_proof_options(vec![kind]) },
+                    true => Ask {
+                        faults: 1,
+                        kinds: vec![kind],
+                        statics: false,
+                        faults_per_hour: None,
+                        ..self.proof_options.clone()
+                    },
+                    false => Ask { laws: self.proof_options.laws.clone(), ..quick_proof_options(vec![kind]) },
                 };
-                let found = match run_nested_proof_for_flaws(&changed, &ask, self.work) {
+                let found = match run_nested_proof_for_flaws(&changed, &ask, self.execution_options) {
                     Err(Failed::Broken { never_healthy: true, .. }) => None,
                     proof => Some(proof?).filter(is_fully_enumerated).map(|proof| proof.risks.flaws),
                 };
-                self.results.insert(key.clone(), found);
+                self.remaining_risks_by_fix.insert(key.clone(), found);
             }
-            let Some(Some(remaining)) = self.results.get(&key) else { break };
-            // A total outage that turns into a longer time at risk is still the same problem.
+            let Some(Some(remaining)) = self.remaining_risks_by_fix.get(&key) else { break };
+            // Ignore how the harm is measured: a fix that turns a total outage into a longer time at risk has not
+            // solved it.
             let is_same = |other: &Risk| {
                 (&other.example.invariant, &other.example.workload, other.control_plane)
                     == (&flaw.example.invariant, &flaw.example.workload, flaw.control_plane)
@@ -211,14 +231,14 @@ impl FixTester<'_, '_> {
 }
 
 /// The fault kind in the worst run of a flaw (avoidable harm from a fault).
-pub(crate) fn worst_fault_kind(flaw: &Risk, request: &Ask) -> Option<&'static FaultEntry> {
+pub(crate) fn fault_kind_of_worst_run(flaw: &Risk, request: &Ask) -> Option<&'static FaultEntry> {
     let (_, name) = flaw.example.faults.first()?.iter().find(|(key, _)| key == "kind")?;
     request.kinds.iter().copied().find(|kind| kind.entry.name == name.trim_matches('"'))
 }
 
 /// The options of a proof that enumerates these kinds and samples only a few seeds.
 pub(crate) fn quick_proof_options(kinds: Vec<&'static FaultEntry>) -> Ask {
-    Ask { kinds, seeds: QUICK_SEEDS, statics: false, ..Ask::default() }
+    Ask { kinds, seeds: QUICK_PROOF_SEEDS, statics: false, ..Ask::default() }
 }
 
 /// Whether a proof has injected a fault at all its injection points.
@@ -236,7 +256,7 @@ pub(crate) fn run_nested_proof_for_flaws(plan: &Scenario, request: &Ask, outer: 
         request,
         Manner::default(),
         FaultSampleScreening::Disabled,
-        AnalysisDepth::Flaws,
+        AnalysisDepth::ClassifyHarm,
         &mut work,
     )
 }

@@ -8,7 +8,7 @@ use crate::prove::report::{Method, Proof, Stage};
 use crate::sim::outcome::Verdict;
 
 /// Reports always list the verdicts for up to this number of faults, even if they were not requested.
-const ALWAYS_LISTED_FAULTS: u32 = 2;
+const MAX_ALWAYS_LISTED_FAULT_COUNT: u32 = 2;
 
 /// The verdict for one number of injected faults.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -18,7 +18,7 @@ pub struct Level {
     pub faults: u32,
     /// The verdict, or `None` if this number of faults was not tested.
     pub verdict: Option<Verdict>,
-    /// The result in a few words.
+    /// The verdict's summary in a few words, such as `zero downtime without faults`.
     pub summary: String,
     /// The number of runs.
     pub runs: u64,
@@ -28,7 +28,9 @@ pub struct Level {
 
 /// The verdict for each number of faults. All other fields of `proof` must be final.
 pub(in crate::prove) fn verdicts_by_fault_count(proof: &Proof) -> Vec<Level> {
-    (0..=proof.scope.faults.max(ALWAYS_LISTED_FAULTS)).map(|faults| verdict_for_fault_count(proof, faults)).collect()
+    (0..=proof.scope.faults.max(MAX_ALWAYS_LISTED_FAULT_COUNT))
+        .map(|faults| verdict_for_fault_count(proof, faults))
+        .collect()
 }
 
 fn verdict_for_fault_count(proof: &Proof, faults: u32) -> Level {

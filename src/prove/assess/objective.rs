@@ -32,14 +32,14 @@ pub fn held_to(scenario: &Scenario, ask: &Ask, faults: u32, terms: &[Term]) -> S
 }
 
 /// Describes each condition of a scenario's objective.
-pub(in crate::prove) fn describe_objective(plan: &Scenario, by_control_runs: bool) -> Vec<String> {
+pub(in crate::prove) fn describe_objective(plan: &Scenario, compares_with_control_runs: bool) -> Vec<String> {
     let objective = &plan.objective;
     let mut says = Vec::new();
     let asks = |law: &str| objective.laws.contains(&law);
     if let Some(most) = objective.max_lost.filter(|_| asks(laws::NO_LOSS)) {
         says.push(format!("at most {most} requests lost"));
     }
-    if by_control_runs && objective.max_exposed.is_some() && asks(laws::NO_EXPOSURE) {
+    if compares_with_control_runs && objective.max_exposed.is_some() && asks(laws::NO_EXPOSURE) {
         says.push(
             "no workload is at risk of dropping requests, or has a total outage, for longer than in a control run"
                 .to_owned(),

@@ -27,7 +27,7 @@ pub struct Term {
 
 /// The longest wait between two attempts to acquire a lease, in tenths of the retry period: the period plus client-go's
 /// `JitterFactor` of 1.2. Source: client-go `tools/leaderelection/leaderelection.go` (acquire, `wait.JitterUntil`).
-const RETRY_JITTER_TENTHS: u64 = 22;
+const MAX_LEASE_RETRY_PERIOD_TENTHS: u64 = 22;
 
 /// The maximum of a distribution, or its 99.9999th percentile if it is unbounded.
 fn upper_bound(dist: &Dist) -> Span {
@@ -52,7 +52,7 @@ pub fn terms(scenario: &Scenario) -> Vec<Term> {
     vec![
         term(
             "lease fail-over",
-            controllers.lease_duration + controllers.retry_period * RETRY_JITTER_TENTHS / 10,
+            controllers.lease_duration + controllers.retry_period * MAX_LEASE_RETRY_PERIOD_TENTHS / 10,
             "client-go leaderelection: LeaseDuration, then RetryPeriod with jitter 1.2",
         ),
         term(
@@ -101,7 +101,7 @@ pub(in crate::prove) fn dead_connection_timeout(spec: &Spec) -> Span {
     spec.groups.iter().map(kept).max().unwrap_or_default()
 }
 
-/// The total of the delays.
+/// Returns the worst-case outage after a node failure: the sum of these delays.
 pub fn sum(terms: &[Term]) -> Span {
     terms.iter().map(|term| term.span).sum()
 }

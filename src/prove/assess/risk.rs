@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 pub use super::violations::Measure;
 use super::violations::{RiskPlotPoint, ViolatingRun, ViolationClass, ViolationGroup, ViolationKey, Violations};
-use crate::base::{ColdSort, CollectMap, Span, Time};
+use crate::base::{CollectBTreeMap, DynSort, Span, Time};
 use crate::observe::laws;
 use crate::prove::explore::windows::{FaultStratum, StratumSample, VulnerableWindows};
 use crate::prove::probability;
@@ -27,12 +27,12 @@ pub struct Risk {
     pub id: String,
     /// The number of injected faults needed to trigger the risk.
     pub faults: u32,
-    /// The mechanism in a few words.
+    /// A few words on how faults cause harm in this risk.
     pub title: String,
     /// For a flaw (avoidable harm from a fault), the name of its cause, as in the findings of a run. `None` if it was
     /// not diagnosed.
     pub cause: Option<&'static str>,
-    /// Why the upgrade adds harm.
+    /// Why the faults do more harm during the upgrade than without it.
     pub explanation: String,
     /// Where the harmed workload is defined, as `FILE:LINE`. `None` for harm to the whole cluster.
     pub location: Option<String>,
@@ -126,7 +126,7 @@ pub struct WorstRun {
     pub faults: Vec<String>,
     /// The violated invariant.
     pub invariant: String,
-    /// The figure on which the run is worse than the same faults without an upgrade.
+    /// The metric on which the run is worse than the same faults without an upgrade.
     pub measure: Measure,
     /// The harmed workload, if the harm is specific to one.
     pub workload: Option<String>,
@@ -187,10 +187,10 @@ impl Default for FailureRate {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct RiskPlotData {
     /// The injected kinds, each with its number of targets.
-    pub(crate) kinds: Vec<(&'static str, u64)>,
-    pub(crate) marks: Vec<RiskPlotPoint>,
+    pub(crate) target_counts_by_kind: Vec<(&'static str, u64)>,
+    pub(crate) points: Vec<RiskPlotPoint>,
     /// The periods of the fault-free upgrade to highlight, such as drains and leader failovers, by label.
-    pub(crate) activities: Vec<(&'static str, Vec<(Time, Time)>)>,
+    pub(crate) notable_periods: Vec<(&'static str, Vec<(Time, Time)>)>,
     pub(crate) end: Time,
 }
 
@@ -209,7 +209,7 @@ pub struct StoredRisk {
 
 impl StoredRisk {
     pub(in crate::prove) fn from_risks(risks: &[Risk]) -> Vec<StoredRisk> {
-        // Whole milliseconds survive a JSON file unchanged.
+        // Round to whole milliseconds, which round-trip exactly through JSON.
         let rounded = |seconds: f64| (seconds * 1e3).round() / 1e3;
         let stored = |risk: &Risk| StoredRisk {
             id: risk.id.clone(),
@@ -235,8 +235,10 @@ impl Risks {
             let windows = windows.filter(|_| key.faults == 1)?;
             let sampled = windows.strata.get(&FaultStratum::of_violation(key))?;
             let hits = sampled.violations.group(key).map_or(0, |group| group.runs);
-            let window = Window::new(hits, sampled, windows.period, confidence);
-            Some(windows.searched.get(key).map_or(window, |length| window.with_lower_limit(*length)))
+            let window = Window::new(hits, sampled, windows.injection_period, confidence);
+            Some(
+                windows.searched_durations.get(key).map_or(window, |length| window.with_known_vulnerable_time(*length)),
+            )
         };
         for (id, groups) in group_by_failure_mechanism(violations) {
             let trigger = |group: &&ViolationGroup| Trigger {
@@ -258,9 +260,10 @@ impl Risks {
                 };
                 let runs: u64 =
                     violations.groups.iter().filter(|group| belongs(&group.key)).map(|group| group.runs).sum();
-                let searched = windows.searched.iter().filter(|(key, _)| belongs(key)).map(|(_, length)| *length).max();
-                let window = Window::new(hits, sampled, windows.period, confidence)
-                    .with_lower_limit(searched.unwrap_or_default());
+                let searched =
+                    windows.searched_durations.iter().filter(|(key, _)| belongs(key)).map(|(_, length)| *length).max();
+                let window = Window::new(hits, sampled, windows.injection_period, confidence)
+                    .with_known_vulnerable_time(searched.unwrap_or_default());
                 let FaultStratum { kind, control_plane } = stratum.clone();
                 (runs > 0).then_some(Trigger { kind, control_plane, runs, window: Some(window) })
             };
@@ -285,7 +288,7 @@ impl Risks {
 
     /// Recomputes all chances for another failure rate.
     pub fn assume(&mut self, rate: FailureRate) {
-        let kinds = &self.map.kinds;
+        let kinds = &self.map.target_counts_by_kind;
         let per_second = |kind: &str| match rate {
             FailureRate::MtbfS(mtbf) => 1.0 / mtbf,
             FailureRate::FaultsPerHour(faults) => {
@@ -323,9 +326,9 @@ impl Window {
         }
     }
 
-    /// Replaces an estimated vulnerable time of zero with `known`, a duration for which a fault is known to cause harm.
-    fn with_lower_limit(self, known: Span) -> Window {
-        let window_s = if self.hits == 0 { known.as_secs_f64() } else { self.window_s };
+    /// Replaces an estimated vulnerable time of zero with `known_duration`, a duration for which a fault is known to cause harm.
+    fn with_known_vulnerable_time(self, known_duration: Span) -> Window {
+        let window_s = if self.hits == 0 { known_duration.as_secs_f64() } else { self.window_s };
         let [low, high] = self.window_interval_s;
         Window { window_s, window_interval_s: [low, high.max(window_s)], ..self }
     }
@@ -334,16 +337,16 @@ impl Window {
 impl Risk {
     fn new(id: String, worst: &ViolationGroup, mut by_fault: Vec<Trigger>) -> Risk {
         let length = |trigger: &Trigger| trigger.window.map_or(0.0, |window| window.window_s);
-        by_fault.cold_sort_by(|one, other| length(other).total_cmp(&length(one)).then(other.runs.cmp(&one.runs)));
+        by_fault.dyn_sort_by(|one, other| length(other).total_cmp(&length(one)).then(other.runs.cmp(&one.runs)));
         let (key, example) = (&worst.key, &worst.worst);
         let (title, explanation) = match key.class {
             ViolationClass::Flaw => (flaw_title(key, example), String::new()),
             ViolationClass::Unavoidable => (
-                format!("{} during {}", key.kinds, handover_name(example)),
+                format!("{} during {}", key.kinds, failover_kind_phrase(example)),
                 why_harm_is_unavoidable(example).to_owned(),
             ),
             ViolationClass::Provider => {
-                ("fault in the provider's control plane".to_owned(), PROVIDER_REASON.to_owned())
+                ("fault in the provider's control plane".to_owned(), MANAGED_CONTROL_PLANE_EXPLANATION.to_owned())
             }
         };
         Risk {
@@ -397,8 +400,8 @@ pub(in crate::prove) fn group_by_failure_mechanism(violations: &Violations) -> V
         by_id.entry(failure_mechanism_id(&group.key)).or_default().push(group);
     }
     let mut all: Vec<(String, Vec<&ViolationGroup>)> = by_id.into_iter().collect();
-    all.iter_mut().for_each(|(_, groups)| groups.cold_sort_by_key(|group| Reverse(group.worst.severity_key())));
-    all.cold_sort_by_key(|(_, groups)| {
+    all.iter_mut().for_each(|(_, groups)| groups.dyn_sort_by_key(|group| Reverse(group.worst.severity_key())));
+    all.dyn_sort_by_key(|(_, groups)| {
         (groups[0].key.class, groups[0].key.faults, Reverse(groups[0].worst.severity_key()))
     });
     all
@@ -434,7 +437,7 @@ fn flaw_title(key: &ViolationKey, example: &ViolatingRun) -> String {
     }
 }
 
-fn handover_name(example: &ViolatingRun) -> &'static str {
+fn failover_kind_phrase(example: &ViolatingRun) -> &'static str {
     if example.failover { "a leader failover" } else { "an API reconnection" }
 }
 
@@ -448,5 +451,5 @@ const fn why_harm_is_unavoidable(example: &ViolatingRun) -> &'static str {
     }
 }
 
-const PROVIDER_REASON: &str = "The fault delays endpoint updates while a node is drained. The input does not describe \
+const MANAGED_CONTROL_PLANE_EXPLANATION: &str = "The fault delays endpoint updates while a node is drained. The input does not describe \
     this managed control plane, so its size and failover times are assumptions.";

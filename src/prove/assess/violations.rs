@@ -1,5 +1,5 @@
-//! The flaws and residual risks (avoidable and unavoidable harm from faults) that a batch of runs found. All figures
-//! are integers, so they survive a file unchanged.
+//! The flaws and residual risks (avoidable and unavoidable harm from faults) that a batch of runs found. All values are
+//! integers, so they round-trip exactly through a file.
 
 use serde::{Deserialize, Serialize};
 
@@ -20,7 +20,7 @@ pub(crate) enum ViolationClass {
     Provider,
 }
 
-/// The figure on which a run is worse than the same faults without an upgrade.
+/// The metric on which a run is worse than the same faults without an upgrade.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
@@ -103,7 +103,7 @@ fn format_seconds(nanos: u64) -> String {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct ViolationKey {
     pub(crate) class: ViolationClass,
-    /// The number of injected faults.
+    /// The number of faults injected in each run.
     pub(crate) faults: u32,
     /// For avoidable harm (a flaw), the violated invariant and the measure.
     pub(crate) harm: Option<(String, Measure)>,

@@ -48,9 +48,9 @@ pub(in crate::prove) fn failure_probability(
     faults: u32,
     faults_per_hour: f64,
     confidence: f64,
-    length: Span,
+    upgrade_duration: Span,
 ) -> Weighed {
-    let hours = length.as_secs_f64() / 3600.0;
+    let hours = upgrade_duration.as_secs_f64() / 3600.0;
     let mean = faults_per_hour * hours;
     let each = 1.0 - (1.0 - confidence) / f64::from(faults + 1);
     let fails = |number: u32| {

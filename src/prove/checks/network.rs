@@ -54,7 +54,7 @@ pub(super) fn check_cached_addresses(index: &ScenarioIndex<'_>) -> MessagesWithF
 }
 
 pub(super) fn check_vip_on_node_without_pod(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    check_workloads_with_clients(index, Cause::AnnouncedWithoutPod, |id, app| {
+    check_workloads_with_clients(index, Cause::L2AnnouncedWithoutPod, |id, app| {
         index.can_podless_node_announce_vip(id).then(|| {
             format!(
                 "the Service of workload `{}` has externalTrafficPolicy: Local, but a node without one of its pods can \
@@ -65,8 +65,8 @@ pub(super) fn check_vip_on_node_without_pod(index: &ScenarioIndex<'_>) -> Messag
     })
 }
 
-pub(super) fn check_early_fail_back(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    check_workloads_with_clients(index, Cause::EarlyFailBack, |id, app| {
+pub(super) fn check_vip_returns_before_network(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
+    check_workloads_with_clients(index, Cause::L2EarlyFailback, |id, app| {
         let announcement = index.vip_announcement(id)?;
         (announcement.election == AnnouncerElection::Hash && !announcement.waits_for_network).then(|| {
             format!("the address of workload `{}` returns to a restarted node before its pod network works", app.name)

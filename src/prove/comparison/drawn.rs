@@ -1,4 +1,4 @@
-//! The figures of one run of a comparison, as integers, so that they survive a shard's file unchanged.
+//! The metrics of one run of a comparison, stored as integers so that they round-trip exactly through a shard's file.
 
 use std::collections::BTreeMap;
 
@@ -21,12 +21,12 @@ pub enum Ending {
     Failed,
     /// The upgrade is permanently blocked.
     Stalled,
-    /// A simulation limit was reached first.
+    /// A simulation limit was reached before the upgrade ended.
     Unfinished,
 }
 
 impl Ending {
-    pub(in crate::prove) fn of(outcome: &Outcome) -> Ending {
+    pub(in crate::prove) fn from_outcome(outcome: &Outcome) -> Ending {
         match outcome.upgrade.result {
             UpgradeResult::Completed => Ending::Completed,
             UpgradeResult::Failed if outcome.upgrade.rolled_back => Ending::RolledBack,
@@ -56,7 +56,7 @@ impl Ending {
     }
 }
 
-/// The figures of one run of a comparison. Times are in nanoseconds.
+/// The metrics of one run in a comparison of upgrade variants. Times are in nanoseconds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Drawn {
     pub(crate) refuted: bool,
@@ -101,9 +101,9 @@ pub(crate) fn to_seconds(nanos: u64) -> f64 {
 }
 
 impl Drawn {
-    /// Extracts the figures of a run.
+    /// Extracts the metrics that are compared from a run's outcome.
     pub fn of(outcome: &Outcome) -> Drawn {
-        let (refuted, ending) = (outcome.verdict == Verdict::Refuted, Ending::of(outcome));
+        let (refuted, ending) = (outcome.verdict == Verdict::Refuted, Ending::from_outcome(outcome));
         let reasons = outcome.reasons.iter().filter(|reason| refuted && reason.law != LIMIT);
         let mut violated: Vec<String> = reasons.map(|reason| reason.law.clone()).collect();
         violated.sort_unstable();

@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use super::compare::{Pair, Row, VariantRisk};
 use super::drawn::{Drawn, to_nanos};
-use crate::base::ColdSort;
+use crate::base::DynSort;
 use crate::prove::assess::risk::Chance;
 use crate::prove::probability;
 use crate::statistics::{holm, paired};
@@ -41,13 +41,13 @@ pub enum Figure {
 const RANKING_CRITERIA: [Figure; 6] =
     [Figure::Refuted, Figure::Completed, Figure::Exposure, Figure::FlawChance, Figure::ResidualChance, Figure::Length];
 /// The metrics that are reported for tied variants if they differ significantly.
-const TRADE_OFFS: [Figure; 3] = [Figure::Exposure, Figure::Length, Figure::ExtraNodeHours];
+const TIE_TRADE_OFF_METRICS: [Figure; 3] = [Figure::Exposure, Figure::Length, Figure::ExtraNodeHours];
 
-/// The difference between two variants in one figure on the same seeds: the second's minus the first's.
+/// The difference between two variants in one metric on the same seeds: the second variant's value minus the first's.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Difference {
-    /// The figure that is compared.
+    /// The metric that is compared.
     pub figure: Figure,
     /// Confidence interval of the median difference. `None` if there are too few seeds, or if the figure counts seeds.
     pub interval: Option<(f64, f64)>,
@@ -73,7 +73,7 @@ pub struct Tie {
     /// The criterion that ranks the variant behind the top-ranked variant, possibly by chance. `None` if all criteria
     /// are equal.
     pub ranked_by: Option<Difference>,
-    /// The figures that do differ significantly.
+    /// The metrics in which the tied variant differs significantly from the top-ranked variant.
     pub differs: Vec<Difference>,
 }
 
@@ -99,7 +99,7 @@ pub enum NoWinner {
 pub(in crate::prove) struct TopVariantComparison {
     pub(in crate::prove) pairs: Vec<Pair>,
     pub(in crate::prove) ties: Vec<Tie>,
-    pub(in crate::prove) lead: Option<Difference>,
+    pub(in crate::prove) lead_over_second: Option<Difference>,
     pub(in crate::prove) no_winner: Option<NoWinner>,
 }
 
@@ -112,7 +112,7 @@ enum RunMetric {
     Amount(fn(&Drawn) -> Option<u64>),
     /// A probability of harm from the variant's proof, rather than from one run. `None` if the proof found no such
     /// harm.
-    Chance(fn(&VariantRisk) -> Option<Chance>),
+    HarmProbability(fn(&VariantRisk) -> Option<Chance>),
 }
 
 impl Figure {
@@ -125,8 +125,8 @@ impl Figure {
             Figure::ExtraNodeHours => {
                 RunMetric::Amount(|run| run.ending.is_final().then(|| to_nanos(run.extra_node_hours())))
             }
-            Figure::FlawChance => RunMetric::Chance(|risk| risk.flaw_total),
-            Figure::ResidualChance => RunMetric::Chance(|risk| risk.residual_total),
+            Figure::FlawChance => RunMetric::HarmProbability(|risk| risk.flaw_total),
+            Figure::ResidualChance => RunMetric::HarmProbability(|risk| risk.residual_total),
         }
     }
 
@@ -148,7 +148,7 @@ impl Figure {
         let unknown = Difference { figure: self, interval: None, chance_interval: None };
         let amount = match self.per_run_metric() {
             RunMetric::Success(_) => return unknown,
-            RunMetric::Chance(of) => {
+            RunMetric::HarmProbability(of) => {
                 let chances = first.risk.as_ref().map(of).zip(second.risk.as_ref().map(of));
                 return Difference {
                     chance_interval: chances.map(|(one, other)| chance_difference_interval(one, other)),
@@ -173,8 +173,8 @@ fn harm_chance_sort_key(row: &Row, select_chance: fn(&VariantRisk) -> Option<Cha
 
 /// The range of `second - first`. A chance is `None` if the proof found no such harm.
 fn chance_difference_interval(first: Option<Chance>, second: Option<Chance>) -> [f64; 2] {
-    // If no sampled fault caused the harm, the chance's interval starts at zero, but its estimate is a known lower
-    // limit.
+    // If no sampled fault caused the harm, the confidence interval starts at zero. Use the point estimate instead,
+    // which is then a known lower limit.
     let range = |chance: Option<Chance>| match chance.map(|it| (it.chance, it.chance_interval)) {
         None => [0.0; 2],
         Some((at_least, [0.0, high])) => [at_least, high],
@@ -190,9 +190,13 @@ fn deciding_criterion(one: &Row, other: &Row) -> Option<Figure> {
 }
 
 /// Sorts the variants' results, best first, and compares the best variant with each other variant.
-pub(in crate::prove) fn rank(rows: &mut [Row], confidence: f64, needs_risks: bool) -> TopVariantComparison {
+pub(in crate::prove) fn rank_variants(
+    rows: &mut [Row],
+    confidence: f64,
+    requires_risk_measurement: bool,
+) -> TopVariantComparison {
     // Cost and names break exact ties, so that the order of the input does not matter.
-    rows.cold_sort_by(|one, other| {
+    rows.dyn_sort_by(|one, other| {
         let figure = deciding_criterion(one, other).unwrap_or(Figure::ExtraNodeHours);
         figure.compare_rows(one, other).then_with(|| one.name.cmp(&other.name))
     });
@@ -200,7 +204,7 @@ pub(in crate::prove) fn rank(rows: &mut [Row], confidence: f64, needs_risks: boo
     let Some((first, others)) = rows.split_first() else { return TopVariantComparison::default() };
     let p_values_of = |figure: Figure| match figure.per_run_metric() {
         RunMetric::Success(succeeds) => pairwise_mcnemar_p_values(rows, succeeds),
-        RunMetric::Amount(_) | RunMetric::Chance(_) => Vec::new(),
+        RunMetric::Amount(_) | RunMetric::HarmProbability(_) => Vec::new(),
     };
     let p_by_criterion = RANKING_CRITERIA.map(|figure| (figure, p_values_of(figure)));
     let is_refuted: fn(&Row, &Drawn) -> bool = |_, run| run.refuted;
@@ -217,11 +221,11 @@ pub(in crate::prove) fn rank(rows: &mut [Row], confidence: f64, needs_risks: boo
             no_worse.filter(|figure| figure.compare_rows(first, other).is_lt()).map(difference).find(is_significant);
         if index == 0 {
             let counts_seeds = |it: &Difference| matches!(it.figure.per_run_metric(), RunMetric::Success(_));
-            ranking.lead = ranked_by.filter(counts_seeds).or(beaten_by).or(ranked_by);
+            ranking.lead_over_second = ranked_by.filter(counts_seeds).or(beaten_by).or(ranked_by);
         }
         if beaten_by.is_none() {
             let excludes_zero = |it: &Difference| it.interval.is_some_and(|(low, high)| low > 0.0 || high < 0.0);
-            let differs = TRADE_OFFS.into_iter().map(difference).filter(excludes_zero).collect();
+            let differs = TIE_TRADE_OFF_METRICS.into_iter().map(difference).filter(excludes_zero).collect();
             ranking.ties.push(Tie { name: other.name.clone(), ranked_by, differs });
         }
         ranking.pairs.push(Pair {
@@ -239,7 +243,7 @@ pub(in crate::prove) fn rank(rows: &mut [Row], confidence: f64, needs_risks: boo
         (NoWinner::ObjectivesNotMet, !first.passes_on_every_seed()),
         (
             NoWinner::RiskNotMeasured,
-            needs_risks && rows.iter().any(|row| row.passes_on_every_seed() && row.risk.is_none()),
+            requires_risk_measurement && rows.iter().any(|row| row.passes_on_every_seed() && row.risk.is_none()),
         ),
         (NoWinner::Tie, !ranking.ties.is_empty()),
     ];

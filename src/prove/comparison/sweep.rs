@@ -7,18 +7,18 @@ use serde::{Deserialize, Serialize};
 use crate::sim::Outcome;
 use crate::sim::outcome::UpgradeResult;
 
-/// Runs counted by value, so that the size does not grow with the number of runs.
+/// Histograms of the results of many runs. Runs are counted by value, so the size does not grow with their number.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Sweep {
-    /// Runs by the number of lost requests, rounded down to three significant digits.
+    /// Histogram of runs by their number of lost requests, rounded down to three significant digits.
     pub lost: BTreeMap<u64, u64>,
-    /// Runs whose upgrade completed, by its duration in whole seconds, rounded up.
+    /// Histogram of completed upgrades by their duration in whole seconds, rounded up.
     pub seconds: BTreeMap<u64, u64>,
-    /// Runs that lost a request, by the time of the first loss in whole seconds, rounded up.
+    /// Histogram of the runs that lost a request, by the time of the first loss in whole seconds, rounded up.
     pub first_lost: BTreeMap<u64, u64>,
 }
 
-/// One run's contribution to a [`Sweep`].
+/// The values that one run adds to the histograms of a [`Sweep`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Point {
     lost: u64,
@@ -27,7 +27,7 @@ pub struct Point {
 }
 
 impl Point {
-    /// Extracts the values of a run.
+    /// Extracts the values that a run adds to the histograms: lost requests, duration and time of the first loss.
     pub fn of(outcome: &Outcome) -> Point {
         let whole = |seconds: f64| libm::ceil(seconds.max(0.0)) as u64;
         let completed = outcome.upgrade.result == UpgradeResult::Completed;
@@ -53,7 +53,7 @@ fn to_three_significant_digits(value: u64) -> u64 {
 }
 
 impl Sweep {
-    /// Counts a run.
+    /// Adds one run to the histograms.
     pub fn add(&mut self, point: Point) {
         *self.lost.entry(point.lost).or_default() += 1;
         for (counts, value) in [(&mut self.seconds, point.seconds), (&mut self.first_lost, point.first_lost)] {
@@ -62,13 +62,13 @@ impl Sweep {
             }
         }
     }
-    /// Adds the counts of another sweep.
+    /// Adds the counts of another set of histograms.
     pub fn add_sweep(&mut self, other: &Sweep) {
         let mine = [&mut self.lost, &mut self.seconds, &mut self.first_lost];
         for (mine, theirs) in mine.into_iter().zip([&other.lost, &other.seconds, &other.first_lost]) {
             for (value, count) in theirs {
                 let sum = mine.entry(*value).or_default();
-                // The counts may come from an edited file.
+                // Saturate, because the counts may come from a file that was edited by hand.
                 *sum = sum.saturating_add(*count);
             }
         }

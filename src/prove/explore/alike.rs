@@ -54,16 +54,16 @@ pub struct Part {
 
 impl Part {
     /// Whether a batch belongs to this shard. Decided by the hash of its name, so that all processes agree.
-    pub(in crate::prove) fn contains_batch(self, batch: &str) -> bool {
-        self.contains_index(Name::new(batch).0)
+    pub(in crate::prove) fn shard_contains_batch(self, batch: &str) -> bool {
+        self.shard_contains_index(Name::new(batch).0)
     }
 
     /// Whether a seed of a comparison belongs to this shard. Seeds are assigned round-robin to balance the load.
-    pub(in crate::prove) fn contains_seed(self, seed: u64) -> bool {
-        self.contains_index(seed.saturating_sub(1))
+    pub(in crate::prove) fn shard_contains_seed(self, seed: u64) -> bool {
+        self.shard_contains_index(seed.saturating_sub(1))
     }
 
-    fn contains_index(self, number: u64) -> bool {
+    fn shard_contains_index(self, number: u64) -> bool {
         number % u64::from(self.of.max(1)) == u64::from(self.number.saturating_sub(1))
     }
 }
@@ -77,11 +77,12 @@ impl Default for Manner {
 /// Whether and how one fault injection is simulated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::prove) enum InjectionSelection {
-    /// Simulated as a representative of its equivalence class.
+    /// The fault injection is simulated as a representative of its equivalence class.
     Representative,
-    /// Simulated to the end of the upgrade, to cross-check the shortcuts.
+    /// The fault injection is simulated to the end of the upgrade, to cross-check early stopping and the skipping of
+    /// equivalent injections.
     CrossCheck,
-    /// Skipped, because an equivalent injection is simulated.
+    /// The fault injection is skipped, because an equivalent injection is simulated.
     Skipped,
 }
 
@@ -89,30 +90,30 @@ pub(in crate::prove) enum InjectionSelection {
 #[derive(Clone, Copy, Debug)]
 pub(in crate::prove) struct InjectionPoint<'a> {
     /// The upgrade phase that the point belongs to, if any.
-    pub(in crate::prove) begun: Option<&'a Begun>,
+    pub(in crate::prove) started_phase: Option<&'a Begun>,
     /// The position within the phase: 0 for the start, 1 for the middle, 2 for the end.
-    pub(in crate::prove) part: usize,
-    /// The leader or endpoint change that the point is next to, if any.
-    pub(in crate::prove) beside: Option<&'a Beside>,
+    pub(in crate::prove) position_in_phase: usize,
+    /// The leader election or endpoint change just before or after this injection point, if any.
+    pub(in crate::prove) adjacent_change: Option<&'a Beside>,
 }
 
 /// The properties by which two fault injection times count as equivalent, such as their upgrade phase.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct InjectionPointClass {
     phase: Option<StepPhase>,
-    group: Option<NodeGroupKey>,
+    node_group: Option<NodeGroupKey>,
     /// Number of nodes in the node group that the upgrade has not touched yet.
-    ahead: u32,
-    part: usize,
+    untouched_nodes: u32,
+    position_in_phase: usize,
     /// Whether the point is next to an etcd leader change, a lease acquisition or an endpoint change, and whether it
     /// comes after that change.
-    changes: [bool; 4],
+    adjacent_changes: [bool; 4],
 }
 
 /// The node group that an upgrade phase belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum NodeGroupKey {
-    Masters,
+    ControlPlane,
     Pool(usize),
     /// The phase concerns the cluster as a whole, or a surge node.
     Other,
@@ -120,22 +121,22 @@ enum NodeGroupKey {
 
 /// Counts the injections seen in each equivalence class, and decides which ones to simulate.
 pub(in crate::prove) struct EquivalenceClasses {
-    reach: Reach,
-    likeness: IdVec<AppId, u32>,
+    injection_coverage: Reach,
+    workload_classes: IdVec<AppId, u32>,
     /// The kind index and target index of each fault.
-    aimed: Vec<(usize, usize)>,
+    kind_and_target_indices: Vec<(usize, usize)>,
     targets: Vec<Target>,
-    situations: BTreeMap<Situation, u32>,
-    sorts: BTreeMap<InjectionPointClass, u32>,
-    kinds: usize,
+    target_state_ids: BTreeMap<Situation, u32>,
+    injection_point_classes: BTreeMap<InjectionPointClass, u32>,
+    kind_count: usize,
     /// Injections seen per class. Indexed by class of injection point, then by target state, whether the target's
     /// workload has an endpoint change, and fault kind.
-    met: Vec<Vec<u32>>,
+    injections_per_class: Vec<Vec<u32>>,
     /// The indices of the remaining injections in the cross-check sample, in descending order.
-    drawn: Vec<u64>,
-    /// Number of injections seen so far. `of` is the expected total.
-    seen: u64,
-    of: u64,
+    cross_check_indices: Vec<u64>,
+    /// The number of fault injections that have been classified so far.
+    seen_injections: u64,
+    expected_injections: u64,
 }
 
 impl EquivalenceClasses {
@@ -156,17 +157,17 @@ impl EquivalenceClasses {
         let mut draw = Draws::new(seed, 1).at(0, Name::new("a check of alike faults"), 0);
         let drawn: BTreeSet<u64> = (0..CROSS_CHECK_SAMPLE_SIZE).map(|_| draw.below(expected_injections)).collect();
         EquivalenceClasses {
-            reach: injection_coverage,
-            likeness: likeness(spec),
-            aimed: targeted_faults,
+            injection_coverage,
+            workload_classes: likeness(spec),
+            kind_and_target_indices: targeted_faults,
             targets,
-            situations: BTreeMap::new(),
-            sorts: BTreeMap::new(),
-            kinds: kinds.len(),
-            met: Vec::new(),
-            drawn: drawn.into_iter().rev().collect(),
-            seen: 0,
-            of: expected_injections,
+            target_state_ids: BTreeMap::new(),
+            injection_point_classes: BTreeMap::new(),
+            kind_count: kinds.len(),
+            injections_per_class: Vec::new(),
+            cross_check_indices: drawn.into_iter().rev().collect(),
+            seen_injections: 0,
+            expected_injections,
         }
     }
 
@@ -177,32 +178,38 @@ impl EquivalenceClasses {
         run: &Simulation,
         injection_points: &[InjectionPoint<'_>],
     ) -> Vec<Vec<InjectionSelection>> {
-        if self.reach == Reach::Every || injection_points.is_empty() {
-            return vec![vec![InjectionSelection::Representative; self.aimed.len()]; injection_points.len()];
+        if self.injection_coverage == Reach::Every || injection_points.is_empty() {
+            return vec![
+                vec![InjectionSelection::Representative; self.kind_and_target_indices.len()];
+                injection_points.len()
+            ];
         }
-        let scene = run.scene(&self.likeness);
-        let situations = &mut self.situations;
+        let scene = run.scene(&self.workload_classes);
+        let situations = &mut self.target_state_ids;
         let standing: Vec<u32> = self.targets.iter().map(|target| intern(situations, scene.of(*target))).collect();
         let mut all = Vec::new();
         for moment in injection_points {
-            let sort = intern(&mut self.sorts, classify_injection_point(moment, &scene));
-            let changing: Vec<AppId> = moment.beside.iter().flat_map(|beside| scene.apps_of(&beside.pods)).collect();
+            let sort = intern(&mut self.injection_point_classes, classify_injection_point(moment, &scene));
+            let changing: Vec<AppId> =
+                moment.adjacent_change.iter().flat_map(|beside| scene.apps_of(&beside.pods)).collect();
             let class = |(target, situation): (&Target, &u32)| {
-                (*situation as usize * 2 + usize::from(targets_any_of(*target, &changing))) * self.kinds
+                (*situation as usize * 2 + usize::from(targets_any_of(*target, &changing))) * self.kind_count
             };
             let classes: Vec<usize> = self.targets.iter().zip(&standing).map(class).collect();
-            self.met.resize(self.sorts.len(), Vec::new());
-            let met = &mut self.met[sort as usize];
-            met.resize(self.situations.len() * 2 * self.kinds, 0);
-            let mut lots = Vec::with_capacity(self.aimed.len());
-            for (kind, target) in &self.aimed {
-                let is_drawn = self.drawn.pop_if(|next| *next == self.seen).is_some();
-                self.seen += 1;
+            self.injections_per_class.resize(self.injection_point_classes.len(), Vec::new());
+            let met = &mut self.injections_per_class[sort as usize];
+            met.resize(self.target_state_ids.len() * 2 * self.kind_count, 0);
+            let mut lots = Vec::with_capacity(self.kind_and_target_indices.len());
+            for (kind, target) in &self.kind_and_target_indices {
+                let is_drawn = self.cross_check_indices.pop_if(|next| *next == self.seen_injections).is_some();
+                self.seen_injections += 1;
                 let met = &mut met[classes[*target] + kind];
                 *met += 1;
                 lots.push(match is_drawn {
                     true => InjectionSelection::CrossCheck,
-                    false if self.of <= MAX_EXHAUSTIVE_INJECTIONS || is_simulated_class_member(*met) => {
+                    false
+                        if self.expected_injections <= MAX_EXHAUSTIVE_INJECTIONS || is_simulated_class_member(*met) =>
+                    {
                         InjectionSelection::Representative
                     }
                     false => InjectionSelection::Skipped,
@@ -216,17 +223,24 @@ impl EquivalenceClasses {
 
 fn classify_injection_point(moment: &InjectionPoint<'_>, scene: &Scene<'_>) -> InjectionPointClass {
     let group = |begun: &Begun| match begun.unit {
-        Some(PlanUnit::Master(_) | PlanUnit::Masters) => (NodeGroupKey::Masters, scene.ahead(None)),
+        Some(PlanUnit::Master(_) | PlanUnit::Masters) => (NodeGroupKey::ControlPlane, scene.ahead(None)),
         Some(PlanUnit::Machine { pool, .. } | PlanUnit::Pool(pool)) => {
             (NodeGroupKey::Pool(pool.index()), scene.ahead(Some(pool)))
         }
         Some(PlanUnit::Cluster) | None => (NodeGroupKey::Other, 0),
     };
-    let (group, ahead) = moment.begun.map(group).unzip();
-    let changes =
-        moment.beside.map_or([false; 4], |beside| [beside.leader, beside.lease, !beside.pods.is_empty(), beside.after]);
-    let phase = moment.begun.map(|begun| begun.phase);
-    InjectionPointClass { phase, group, ahead: ahead.unwrap_or_default(), part: moment.part, changes }
+    let (group, ahead) = moment.started_phase.map(group).unzip();
+    let changes = moment
+        .adjacent_change
+        .map_or([false; 4], |beside| [beside.leader, beside.lease, !beside.pods.is_empty(), beside.after]);
+    let phase = moment.started_phase.map(|begun| begun.phase);
+    InjectionPointClass {
+        phase,
+        node_group: group,
+        untouched_nodes: ahead.unwrap_or_default(),
+        position_in_phase: moment.position_in_phase,
+        adjacent_changes: changes,
+    }
 }
 
 /// Whether the target is one of these workloads or one of their pods.

@@ -5,28 +5,28 @@
 //! time order, so that one fault-free run serves every point.
 
 use crate::fault::FaultEntry;
-use crate::fault::catalog::MOST_DAMAGING;
+use crate::fault::catalog::MOST_DAMAGING_FAULT_KINDS;
 
 /// The fault kinds to inject in one pass over the injection points.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FaultKindPass {
     All,
-    Worst,
-    Others,
+    MostDamaging,
+    Remaining,
 }
 
 impl FaultKindPass {
     /// The passes of a search. Together they cover every fault kind once.
     pub(crate) const fn passes_in_order(fail_fast: bool) -> &'static [FaultKindPass] {
-        if fail_fast { &[FaultKindPass::Worst, FaultKindPass::Others] } else { &[FaultKindPass::All] }
+        if fail_fast { &[FaultKindPass::MostDamaging, FaultKindPass::Remaining] } else { &[FaultKindPass::All] }
     }
 
     pub(crate) fn includes(self, kind: &FaultEntry) -> bool {
-        let is_worst = MOST_DAMAGING.iter().any(|worst| worst.entry.name == kind.entry.name);
+        let is_worst = MOST_DAMAGING_FAULT_KINDS.iter().any(|worst| worst.entry.name == kind.entry.name);
         match self {
             FaultKindPass::All => true,
-            FaultKindPass::Worst => is_worst,
-            FaultKindPass::Others => !is_worst,
+            FaultKindPass::MostDamaging => is_worst,
+            FaultKindPass::Remaining => !is_worst,
         }
     }
 }

@@ -5,11 +5,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::alike::{EquivalenceClasses, InjectionPoint, InjectionSelection, Reach};
 use super::fault_order::FaultKindPass;
-use super::instants::{CHANGE_OFFSET, Instants};
+use super::instants::{INJECTION_OFFSET_FROM_CHANGE, Instants};
 use super::placement::Aimed;
 use crate::base::{Span, Time};
 use crate::fault::{FaultSpec, Trigger};
-use crate::observe::handovers::ControlPlaneFailoverKind;
+use crate::observe::failovers::ControlPlaneFailoverKind;
 use crate::prove::assess::classify::HarmClassifier;
 use crate::prove::comparison::drawn::to_nanos;
 use crate::prove::stored::batch::{Failed, catch_run_failure};
@@ -28,19 +28,19 @@ const MAX_CLASSIFIED_INJECTIONS: u64 = 100_000_000;
 /// The inputs that all single-fault runs share.
 pub(crate) struct SingleFaultContext<'a> {
     /// The scenario, with the objective for one fault.
-    pub(crate) plan: &'a Scenario,
+    pub(crate) scenario: &'a Scenario,
     pub(crate) classifier: &'a HarmClassifier,
     pub(crate) seed: u64,
-    pub(crate) aimed: &'a [Aimed],
+    pub(crate) targeted_faults: &'a [Aimed],
     /// The full specification of each fault in `aimed`, cached because its default settings are parsed from text.
     faults: Vec<FaultSpec>,
-    pub(crate) instants: Instants,
+    pub(crate) injection_points: Instants,
     /// The periods of the fault-free run in which a fault is most likely to matter, by label.
-    pub(crate) activities: Vec<(&'static str, Vec<(Time, Time)>)>,
+    pub(crate) notable_periods: Vec<(&'static str, Vec<(Time, Time)>)>,
     /// The stride: only every n-th injection point is used.
-    pub(crate) every: u64,
+    pub(crate) stride: u64,
     /// The fault-free reference run, if runs may stop early once they have recovered.
-    pub(crate) calm: Option<Calm>,
+    pub(crate) fault_free_health: Option<Calm>,
 }
 
 impl<'a> SingleFaultContext<'a> {
@@ -55,10 +55,14 @@ impl<'a> SingleFaultContext<'a> {
     ) -> Result<SingleFaultContext<'a>, Failed> {
         let watch = Watch { stop: Some(stop), ..Watch::default() };
         let ran = catch_run_failure(seed, Vec::new, || sim::run(plan, seed, Watch { trace: true, ..watch }))?;
-        let activities = handover_and_drain_periods(&ran.outcome);
+        let activities = failover_and_drain_periods(&ran.outcome);
         let instants = ran.trace.map(|trace| Instants::of(&ran.outcome, &trace)).unwrap_or_default();
         let all = instants.count() * targeted_faults.len() as u64;
-        let grain = if all > WHOLE { RecoveryCheckGranularity::Apps } else { RecoveryCheckGranularity::Machines };
+        let grain = if all > WHOLE {
+            RecoveryCheckGranularity::WorkloadRedundancy
+        } else {
+            RecoveryCheckGranularity::PodsPerNode
+        };
         let (most, calm) = match injection_coverage {
             Reach::Every => (WHOLE, None),
             Reach::Classes => (
@@ -68,15 +72,15 @@ impl<'a> SingleFaultContext<'a> {
         };
         let faults = targeted_faults.iter().map(|one| one.when(Trigger::At(Time::ZERO))).collect();
         Ok(SingleFaultContext {
-            plan,
+            scenario: plan,
             classifier,
             seed,
-            aimed: targeted_faults,
+            targeted_faults,
             faults,
-            instants,
-            activities,
-            every: all.div_ceil(most).max(1),
-            calm,
+            injection_points: instants,
+            notable_periods: activities,
+            stride: all.div_ceil(most).max(1),
+            fault_free_health: calm,
         })
     }
 
@@ -86,13 +90,13 @@ impl<'a> SingleFaultContext<'a> {
 
     /// The approximate number of fault injections that will be enumerated.
     pub(crate) fn injection_count(&self) -> u64 {
-        self.instants.count() / self.every * self.aimed.len() as u64
+        self.injection_points.count() / self.stride * self.targeted_faults.len() as u64
     }
 }
 
-fn handover_and_drain_periods(outcome: &Outcome) -> Vec<(&'static str, Vec<(Time, Time)>)> {
+fn failover_and_drain_periods(outcome: &Outcome) -> Vec<(&'static str, Vec<(Time, Time)>)> {
     let handovers = |kind| {
-        let all = outcome.impact.handovers.iter().filter(|handover| handover.kind == kind);
+        let all = outcome.impact.failovers.iter().filter(|handover| handover.kind == kind);
         all.map(|handover| (handover.from, handover.to)).collect()
     };
     let time = |seconds| Time::from_nanos(to_nanos(seconds));
@@ -108,41 +112,41 @@ fn handover_and_drain_periods(outcome: &Outcome) -> Vec<(&'static str, Vec<(Time
 pub(crate) struct Injection(usize, Trigger);
 
 /// A copy of the fault-free run, paused just before an injection point, and the faults to inject there.
-pub(crate) struct Fork {
-    held: Simulation,
+pub(crate) struct PausedRunFork {
+    paused_run: Simulation,
     /// The index of the first injection point at which this copy of the run is paused.
-    moment: u64,
+    first_point_index: u64,
     pub(crate) at: Time,
-    /// The number of scheduled events at the time when a scenario with this fault would schedule it. This preserves the
-    /// order of simultaneous events.
-    armed: u64,
+    /// The number of events already scheduled when a run from the start would schedule the fault. Reusing that number
+    /// keeps simultaneous events in the same order as in such a run.
+    scheduled_event_count: u64,
     /// The injections that represent their equivalence classes.
-    standing: Vec<Injection>,
+    representatives: Vec<Injection>,
     /// The injections that were sampled to cross-check early stopping and the skipping of equivalent injections.
-    sample: Vec<Injection>,
+    cross_check_sample: Vec<Injection>,
 }
 
 /// A paused copy of the fault-free run, and one of the faults to inject into it.
-pub(crate) type ForkInjection<'f> = (&'f Fork, &'f Injection);
+pub(crate) type ForkInjection<'f> = (&'f PausedRunFork, &'f Injection);
 
-impl Fork {
+impl PausedRunFork {
     pub(crate) fn representative_injections(&self) -> impl Iterator<Item = ForkInjection<'_>> {
-        self.standing.iter().map(move |placed| (self, placed))
+        self.representatives.iter().map(move |placed| (self, placed))
     }
 
     pub(crate) fn cross_check_injections(&self) -> impl Iterator<Item = ForkInjection<'_>> {
-        self.sample.iter().map(move |placed| (self, placed))
+        self.cross_check_sample.iter().map(move |placed| (self, placed))
     }
 
     /// A key that identifies the resulting run. Phases that start together give several triggers for the same run.
     pub(crate) const fn run_deduplication_key(&self, injection: &Injection) -> (u64, usize) {
-        (self.moment, injection.0)
+        (self.first_point_index, injection.0)
     }
 
     /// Clones the paused run and adds this fault.
     pub(crate) fn with_fault(&self, fault: &FaultSpec) -> Simulation {
-        let mut run = self.held.clone();
-        run.add_backdated_fault(self.armed, fault.clone(), self.at);
+        let mut run = self.paused_run.clone();
+        run.add_backdated_fault(self.scheduled_event_count, fault.clone(), self.at);
         run
     }
 }
@@ -151,9 +155,9 @@ impl Fork {
 #[derive(Clone, Copy)]
 enum PendingInjectionPoint {
     /// Just before or after a leader or endpoint change, given by its index.
-    Change(usize),
+    LeaderOrEndpointChange(usize),
     /// The start, middle or end of a phase.
-    Phase { begun: Begun, part: usize },
+    Phase { phase_start: Begun, offset_index: usize },
 }
 
 /// Advances the fault-free run, and yields copies of it that are paused at the fault injection points.
@@ -161,20 +165,20 @@ pub(crate) struct ForkGenerator<'a> {
     context: &'a SingleFaultContext<'a>,
     classes: EquivalenceClasses,
     /// For each fault, whether it is injected in this pass over the injection points.
-    taken: Vec<bool>,
-    run: Simulation,
+    is_fault_in_pass: Vec<bool>,
+    fault_free_run: Simulation,
     /// The known future injection points, by time and then by scheduling order.
-    due: BTreeMap<(Time, u64), Vec<PendingInjectionPoint>>,
+    pending_points: BTreeMap<(Time, u64), Vec<PendingInjectionPoint>>,
     /// The number of scheduled events at the start of the run, when faults with a fixed time are scheduled.
-    at_start: u64,
-    moment: u64,
-    /// Number of injections enumerated so far. `left_out` counts those skipped as equivalent.
-    pub(crate) placed: u64,
-    pub(crate) left_out: u64,
+    initial_event_count: u64,
+    next_point_index: u64,
+    /// The number of fault injections enumerated so far, including those skipped as equivalent.
+    pub(crate) enumerated_injections: u64,
+    pub(crate) skipped_injections: u64,
     /// Number of injections so far that represent an equivalence class, whether or not they were yielded.
-    pub(crate) representatives: u64,
+    pub(crate) representative_count: u64,
     /// Only one in this many representative injections is yielded.
-    stride: u64,
+    sampling_stride: u64,
 }
 
 impl<'a> ForkGenerator<'a> {
@@ -183,75 +187,85 @@ impl<'a> ForkGenerator<'a> {
         injection_coverage: Reach,
         fault_pass: FaultKindPass,
     ) -> Result<ForkGenerator<'a>, Failed> {
-        let mut run = catch_run_failure(context.seed, Vec::new, || Simulation::new(context.plan, context.seed, false))?;
+        let mut run =
+            catch_run_failure(context.seed, Vec::new, || Simulation::new(context.scenario, context.seed, false))?;
         let classes = EquivalenceClasses::new(
             injection_coverage,
-            context.aimed,
-            &context.plan.spec,
+            context.targeted_faults,
+            &context.scenario.spec,
             context.seed,
             context.injection_count(),
         );
         let at_start = run.scheduled_event_count();
-        let changes = context.instants.changes.iter().enumerate();
-        let due = changes.map(|(place, at)| ((*at, at_start), vec![PendingInjectionPoint::Change(place)])).collect();
-        let taken = context.aimed.iter().map(|aimed| fault_pass.includes(aimed.kind)).collect();
+        let changes = context.injection_points.changes.iter().enumerate();
+        let due = changes
+            .map(|(place, at)| ((*at, at_start), vec![PendingInjectionPoint::LeaderOrEndpointChange(place)]))
+            .collect();
+        let taken = context.targeted_faults.iter().map(|aimed| fault_pass.includes(aimed.kind)).collect();
         Ok(ForkGenerator {
             context,
             classes,
-            taken,
-            run,
-            due,
-            at_start,
-            moment: 0,
-            placed: 0,
-            left_out: 0,
-            representatives: 0,
-            stride: 1,
+            is_fault_in_pass: taken,
+            fault_free_run: run,
+            pending_points: due,
+            initial_event_count: at_start,
+            next_point_index: 0,
+            enumerated_injections: 0,
+            skipped_injections: 0,
+            representative_count: 0,
+            sampling_stride: 1,
         })
     }
 
     /// Yields only one in `stride` of the injections that represent an equivalence class.
     pub(crate) fn with_sampling_stride(self, stride: u64) -> ForkGenerator<'a> {
-        ForkGenerator { stride, ..self }
+        ForkGenerator { sampling_stride: stride, ..self }
     }
 
     /// The next forks, until they hold `size` representative injections or the search is cancelled. `None` when there
     /// are no more.
-    pub(crate) fn next_batch(&mut self, size: usize, stop: &AtomicBool) -> Result<Option<Vec<Fork>>, Failed> {
+    pub(crate) fn next_batch(&mut self, size: usize, stop: &AtomicBool) -> Result<Option<Vec<PausedRunFork>>, Failed> {
         let (mut batch, mut standing) = (Vec::new(), 0);
         while batch.len() < MAX_FORKS_PER_BATCH && standing < size && !stop.load(Ordering::Relaxed) {
-            let until = self.due.first_key_value().map_or(Time::NEVER, |((at, _), _)| *at);
-            let fork =
-                match catch_run_failure(self.context.seed, Vec::new, || self.run.advance(self.context.plan, until))? {
-                    Held::Ended => return Ok((!batch.is_empty()).then_some(batch)),
-                    Held::Moment => {
-                        self.due.pop_first().and_then(|((at, armed), due)| self.fork_current_state(at, armed, &due))
-                    }
-                    Held::Phases(begun) => self.on_phases_started(&begun),
-                };
-            standing += fork.as_ref().map_or(0, |fork| fork.standing.len());
+            let until = self.pending_points.first_key_value().map_or(Time::NEVER, |((at, _), _)| *at);
+            let fork = match catch_run_failure(self.context.seed, Vec::new, || {
+                self.fault_free_run.advance(self.context.scenario, until)
+            })? {
+                Held::Ended => return Ok((!batch.is_empty()).then_some(batch)),
+                Held::Moment => self
+                    .pending_points
+                    .pop_first()
+                    .and_then(|((at, armed), due)| self.fork_current_state(at, armed, &due)),
+                Held::Phases(begun) => self.on_phases_started(&begun),
+            };
+            standing += fork.as_ref().map_or(0, |fork| fork.representatives.len());
             batch.extend(fork);
         }
         Ok(Some(batch))
     }
 
     /// Forks at the start of these phases, and schedules their later injection points.
-    fn on_phases_started(&mut self, phases: &[Begun]) -> Option<Fork> {
-        let (scheduled, mut starts) = (self.run.scheduled_event_count(), Vec::new());
+    fn on_phases_started(&mut self, phases: &[Begun]) -> Option<PausedRunFork> {
+        let (scheduled, mut starts) = (self.fault_free_run.scheduled_event_count(), Vec::new());
         for &begun in phases {
             // A fault in a phase that scenario files cannot name is triggered by time instead. Delay it slightly, or it
             // would fire before the phase starts.
-            let (armed, least) =
-                if begun.unit.is_some() { (scheduled, Span::ZERO) } else { (self.at_start, CHANGE_OFFSET) };
-            for (part, offset) in self.context.instants.offsets.get(begun.index).into_iter().flatten().enumerate() {
+            let (armed, least) = if begun.unit.is_some() {
+                (scheduled, Span::ZERO)
+            } else {
+                (self.initial_event_count, INJECTION_OFFSET_FROM_CHANGE)
+            };
+            for (part, offset) in
+                self.context.injection_points.offsets.get(begun.index).into_iter().flatten().enumerate()
+            {
                 let due = match least.max(*offset) {
                     Span::ZERO => &mut starts,
-                    later => self.due.entry((begun.at + later, armed)).or_default(),
+                    later => self.pending_points.entry((begun.at + later, armed)).or_default(),
                 };
-                due.push(PendingInjectionPoint::Phase { begun, part });
+                due.push(PendingInjectionPoint::Phase { phase_start: begun, offset_index: part });
             }
         }
-        self.fork_current_state(self.run.now(), scheduled, &starts)
+        self.fork_current_state(self.fault_free_run.now(), scheduled, &starts)
     }
 
     /// Forks the run in its current state. `None` if all injections here are skipped.
@@ -260,36 +274,37 @@ impl<'a> ForkGenerator<'a> {
         at: Time,
         scheduled_event_count: u64,
         due_points: &[PendingInjectionPoint],
-    ) -> Option<Fork> {
-        let (context, first) = (self.context, self.moment);
-        self.moment += due_points.len() as u64;
-        let taken = (first..).zip(due_points).filter(|(number, _)| number.is_multiple_of(context.every));
+    ) -> Option<PausedRunFork> {
+        let (context, first) = (self.context, self.next_point_index);
+        self.next_point_index += due_points.len() as u64;
+        let taken = (first..).zip(due_points).filter(|(number, _)| number.is_multiple_of(context.stride));
         let (triggers, moments): (Vec<_>, Vec<_>) =
-            taken.map(|(_, due_points)| due_points.trigger_and_point(at, &context.instants)).unzip();
+            taken.map(|(_, due_points)| due_points.trigger_and_point(at, &context.injection_points)).unzip();
         let (mut standing, mut sample) = (Vec::new(), Vec::new());
-        for (trigger, lots) in triggers.into_iter().zip(self.classes.select_injections(&self.run, &moments)) {
-            for (aimed, lot) in lots.into_iter().enumerate().filter(|(aimed, _)| self.taken[*aimed]) {
-                self.placed += 1;
+        for (trigger, lots) in triggers.into_iter().zip(self.classes.select_injections(&self.fault_free_run, &moments))
+        {
+            for (aimed, lot) in lots.into_iter().enumerate().filter(|(aimed, _)| self.is_fault_in_pass[*aimed]) {
+                self.enumerated_injections += 1;
                 match lot {
                     InjectionSelection::Representative => {
-                        self.representatives += 1;
-                        if self.representatives.is_multiple_of(self.stride) {
+                        self.representative_count += 1;
+                        if self.representative_count.is_multiple_of(self.sampling_stride) {
                             standing.push(Injection(aimed, trigger));
                         }
                     }
                     InjectionSelection::CrossCheck => sample.push(Injection(aimed, trigger)),
-                    InjectionSelection::Skipped => self.left_out += 1,
+                    InjectionSelection::Skipped => self.skipped_injections += 1,
                 }
             }
         }
         let branches = !standing.is_empty() || !sample.is_empty();
-        branches.then(|| Fork {
-            held: self.run.clone(),
-            moment: first,
+        branches.then(|| PausedRunFork {
+            paused_run: self.fault_free_run.clone(),
+            first_point_index: first,
             at,
-            armed: scheduled_event_count,
-            standing,
-            sample,
+            scheduled_event_count,
+            representatives: standing,
+            cross_check_sample: sample,
         })
     }
 }
@@ -298,14 +313,19 @@ impl PendingInjectionPoint {
     /// The scenario trigger for this injection point, and the properties by which it is classified.
     fn trigger_and_point<'m>(&'m self, at: Time, instants: &'m Instants) -> (Trigger, InjectionPoint<'m>) {
         match self {
-            PendingInjectionPoint::Change(place) => {
-                (Trigger::At(at), InjectionPoint { begun: None, part: 0, beside: instants.beside.get(*place) })
-            }
-            PendingInjectionPoint::Phase { begun, part } => {
+            PendingInjectionPoint::LeaderOrEndpointChange(place) => (
+                Trigger::At(at),
+                InjectionPoint {
+                    started_phase: None,
+                    position_in_phase: 0,
+                    adjacent_change: instants.beside.get(*place),
+                },
+            ),
+            PendingInjectionPoint::Phase { phase_start: begun, offset_index: part } => {
                 let of = |unit| Trigger::Phase { unit, phase: begun.phase, offset: at.since(begun.at) };
                 (
                     begun.unit.map_or(Trigger::At(at), of),
-                    InjectionPoint { begun: Some(begun), part: *part, beside: None },
+                    InjectionPoint { started_phase: Some(begun), position_in_phase: *part, adjacent_change: None },
                 )
             }
         }
@@ -318,7 +338,7 @@ mod tests {
     use crate::scenario::{self, shipped};
 
     #[test]
-    fn a_forked_run_equals_the_run_that_had_its_fault_from_the_start() {
+    fn a_forked_run_equals_a_full_run_with_the_same_fault() {
         let plan = scenario::parse("book.toml", shipped::find("book-ch18").unwrap().text, &[], None).unwrap();
         let kinds = crate::prove::ask::kinds(&["orchestrator-crash".to_owned()]).unwrap();
         let (aimed, classifier, stop) =
@@ -327,7 +347,7 @@ mod tests {
             SingleFaultContext::from_fault_free_run(&plan, &classifier, 1, &aimed, Reach::Every, &stop).unwrap();
         let mut forks = ForkGenerator::new(&context, Reach::Every, FaultKindPass::All).unwrap();
         while let Some(batch) = forks.next_batch(usize::MAX, &stop).unwrap() {
-            for (fork, placed) in batch.iter().flat_map(Fork::representative_injections) {
+            for (fork, placed) in batch.iter().flat_map(PausedRunFork::representative_injections) {
                 let mut own = plan.clone();
                 own.faults.push(context.fault_spec(placed));
                 let whole = sim::run(&own, 1, Watch::default()).unwrap().outcome;
@@ -336,6 +356,6 @@ mod tests {
                 assert_eq!(branch.digest, whole.digest, "{:?}", placed.1);
             }
         }
-        assert!(forks.placed > 150, "{}", forks.placed);
+        assert!(forks.enumerated_injections > 150, "{}", forks.enumerated_injections);
     }
 }

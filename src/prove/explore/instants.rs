@@ -10,11 +10,11 @@ use crate::world::ids::PodId;
 use crate::world::messages::fact::Fact;
 
 /// How long before and after a leader or endpoint change a fault is injected.
-pub(in crate::prove) const CHANGE_OFFSET: Span = Span::millis(1);
+pub(in crate::prove) const INJECTION_OFFSET_FROM_CHANGE: Span = Span::millis(1);
 /// A phase shorter than this gets an injection point only at its start.
-const MIN_SPLIT_PHASE_LENGTH: Span = Span::millis(100);
+const MIN_PHASE_LENGTH_FOR_THREE_POINTS: Span = Span::millis(100);
 
-/// The leader and endpoint changes next to an injection point.
+/// The leader elections and endpoint changes that occur just before or after a fault injection point.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Beside {
     /// Whether etcd elects a leader.
@@ -65,7 +65,7 @@ impl Instants {
 
 /// The offsets of the start, middle and end of a phase of this length, in whole milliseconds.
 fn start_middle_end_offsets(phase_length: Span) -> Vec<Span> {
-    if phase_length < MIN_SPLIT_PHASE_LENGTH {
+    if phase_length < MIN_PHASE_LENGTH_FOR_THREE_POINTS {
         return vec![Span::ZERO];
     }
     let millis = phase_length.as_nanos() / 1_000_000;
@@ -76,7 +76,8 @@ fn injection_points_near_changes(trace: &Trace, during: (Time, Time)) -> BTreeMa
     let millis = |at: Time| Time::from_nanos(at.nanos() / 1_000_000 * 1_000_000);
     let beside = |at: Time| {
         let at = millis(at);
-        [at.since(Time::ZERO + CHANGE_OFFSET), at.since(Time::ZERO) + CHANGE_OFFSET].map(|span| Time::ZERO + span)
+        [at.since(Time::ZERO + INJECTION_OFFSET_FROM_CHANGE), at.since(Time::ZERO) + INJECTION_OFFSET_FROM_CHANGE]
+            .map(|span| Time::ZERO + span)
     };
     let mut all: BTreeMap<Time, Beside> = BTreeMap::new();
     for record in trace.records.iter().filter(|record| (during.0..=during.1).contains(&record.at)) {

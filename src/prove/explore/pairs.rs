@@ -43,37 +43,37 @@ pub struct Pairs {
 }
 
 impl Pairs {
-    /// The number of ordered pairs of injections in the fault-free run, before any reduction.
+    /// The number of ordered pairs of fault injections in the fault-free run, before equivalent ones are skipped.
     pub fn before(&self) -> u64 {
         (self.instants * self.aimed).pow(2)
     }
 }
 
 /// The first fault of a pair: the index of a paused run, the phase that has just started in it, and the fault's index.
-struct FirstFault {
-    held: usize,
-    begun: Begun,
-    aimed: usize,
+struct FirstFaultOfPair {
+    paused_run_index: usize,
+    started_phase: Begun,
+    fault_index: usize,
 }
 
 /// Enumerates pairs of faults. `plan` must have the objective for two faults.
-pub(in crate::prove) fn enumerate_pairs(
+pub(in crate::prove) fn enumerate_fault_pairs(
     plan: &Scenario,
     seed: u64,
     classifier: &HarmClassifier,
     targeted_faults: &[Aimed],
-    reach: Reach,
+    injection_coverage: Reach,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<Pairs, Failed> {
-    let calm = match reach {
+    let calm = match injection_coverage {
         Reach::Classes => catch_run_failure(seed, Vec::new, || Calm::of(plan, seed))?,
         Reach::Every => None,
     };
     let calm = calm.as_ref();
-    let mut classes = EquivalenceClasses::new(reach, targeted_faults, &plan.spec, seed, u64::MAX);
+    let mut classes = EquivalenceClasses::new(injection_coverage, targeted_faults, &plan.spec, seed, u64::MAX);
     let mut run = catch_run_failure(seed, Vec::new, || Simulation::new(plan, seed, false))?;
     let (mut sum, mut number, mut complete, mut instants, mut firsts) = (Sum::default(), 0, true, 0, 0);
-    let mut waiting: (Vec<Simulation>, Vec<FirstFault>) = (Vec::new(), Vec::new());
+    let mut waiting: (Vec<Simulation>, Vec<FirstFaultOfPair>) = (Vec::new(), Vec::new());
     loop {
         let held = catch_run_failure(seed, Vec::new, || run.advance(plan, Time::NEVER))?;
         let ended = !matches!(held, Held::Phases(_));
@@ -84,7 +84,11 @@ pub(in crate::prove) fn enumerate_pairs(
                 if !firsts.is_empty() {
                     waiting.0.push(run.clone());
                     let held = waiting.0.len() - 1;
-                    waiting.1.extend(firsts.into_iter().map(|aimed| FirstFault { held, begun, aimed }));
+                    waiting.1.extend(firsts.into_iter().map(|aimed| FirstFaultOfPair {
+                        paused_run_index: held,
+                        started_phase: begun,
+                        fault_index: aimed,
+                    }));
                 }
             }
         }
@@ -93,14 +97,24 @@ pub(in crate::prove) fn enumerate_pairs(
                 complete = false;
                 break;
             }
-            let batch: Vec<FirstFault> = waiting.1.drain(..FIRST_FAULTS_PER_BATCH.min(waiting.1.len())).collect();
+            let batch: Vec<FirstFaultOfPair> = waiting.1.drain(..FIRST_FAULTS_PER_BATCH.min(waiting.1.len())).collect();
             firsts += batch.len() as u64;
             runner.report_progress(progress::FAULT_PAIRS_STAGE, sum.so_far().runs, 0);
             let copies = &waiting.0;
             let stop = runner.stop_flag();
             let tally = runner.run_or_load_batch(&format!("pairs/{number}"), 0, |runner| {
-                let context = FaultPairSearch { plan, seed, classifier, calm, aimed: targeted_faults, reach, stop };
-                let all = |first: &FirstFault| context.run_pairs_with_first_fault(&copies[first.held], first);
+                let context = FaultPairSearch {
+                    plan,
+                    seed,
+                    classifier,
+                    fault_free_health: calm,
+                    targeted_faults,
+                    injection_coverage,
+                    stop,
+                };
+                let all = |first: &FirstFaultOfPair| {
+                    context.run_pairs_with_first_fault(&copies[first.paused_run_index], first)
+                };
                 let found = runner.map_parallel(&batch, all);
                 aggregate_runs(found.into_iter().flatten())
             });
@@ -122,7 +136,10 @@ pub(in crate::prove) fn enumerate_pairs(
 
 /// The indices of the faults to inject at the start of this phase, without those skipped as equivalent.
 fn faults_to_inject(classes: &mut EquivalenceClasses, run: &Simulation, started_phase: &Begun) -> Vec<usize> {
-    let lots = classes.select_injections(run, &[InjectionPoint { begun: Some(started_phase), part: 0, beside: None }]);
+    let lots = classes.select_injections(
+        run,
+        &[InjectionPoint { started_phase: Some(started_phase), position_in_phase: 0, adjacent_change: None }],
+    );
     let lots = lots.into_iter().flatten().enumerate();
     lots.filter(|(_, lot)| *lot != InjectionSelection::Skipped).map(|(place, _)| place).collect()
 }
@@ -137,17 +154,17 @@ struct FaultPairSearch<'a> {
     seed: u64,
     classifier: &'a HarmClassifier,
     /// The fault-free reference run, if runs may stop early once they have recovered.
-    calm: Option<&'a Calm>,
-    aimed: &'a [Aimed],
-    reach: Reach,
+    fault_free_health: Option<&'a Calm>,
+    targeted_faults: &'a [Aimed],
+    injection_coverage: Reach,
     stop: &'a AtomicBool,
 }
 
 impl FaultPairSearch<'_> {
     /// Runs all fault pairs that have this first fault.
-    fn run_pairs_with_first_fault(&self, paused_run: &Simulation, first: &FirstFault) -> Vec<RunResult> {
-        let Some(trigger) = phase_trigger(&first.begun) else { return Vec::new() };
-        let one = (self.aimed[first.aimed].when(trigger), first.begun.at);
+    fn run_pairs_with_first_fault(&self, paused_run: &Simulation, first: &FirstFaultOfPair) -> Vec<RunResult> {
+        let Some(trigger) = phase_trigger(&first.started_phase) else { return Vec::new() };
+        let one = (self.targeted_faults[first.fault_index].when(trigger), first.started_phase.at);
         let mut ran = Vec::new();
         let done = catch_run_failure(
             self.seed,
@@ -155,12 +172,19 @@ impl FaultPairSearch<'_> {
             || {
                 let mut run = paused_run.clone();
                 run.add_fault(one.0.clone(), Some(one.1));
-                let mut classes = EquivalenceClasses::new(self.reach, self.aimed, &self.plan.spec, self.seed, u64::MAX);
+                let mut classes = EquivalenceClasses::new(
+                    self.injection_coverage,
+                    self.targeted_faults,
+                    &self.plan.spec,
+                    self.seed,
+                    u64::MAX,
+                );
                 // Simultaneous faults are paired only in catalog order, so that no pair runs twice.
-                let later =
-                    faults_to_inject(&mut classes, &run, &first.begun).into_iter().filter(|place| *place > first.aimed);
+                let later = faults_to_inject(&mut classes, &run, &first.started_phase)
+                    .into_iter()
+                    .filter(|place| *place > first.fault_index);
                 for second in later {
-                    ran.push(self.run_pair(&run, &one.0, one.1, second, &first.begun));
+                    ran.push(self.run_pair(&run, &one.0, one.1, second, &first.started_phase));
                 }
                 while let Held::Phases(begun) = run.advance(self.plan, Time::NEVER)? {
                     for begun in begun.iter().filter(|begun| begun.unit.is_some()) {
@@ -194,9 +218,9 @@ impl FaultPairSearch<'_> {
         started_phase: &Begun,
     ) -> RunResult {
         let Some(trigger) = phase_trigger(started_phase) else { return Err(Failed::Stopped) };
-        let other = self.aimed[second_fault_index].when(trigger);
+        let other = self.targeted_faults[second_fault_index].when(trigger);
         let keys = || vec![first.keys(&self.plan.spec), other.keys(&self.plan.spec)];
-        let calm = self.calm.filter(|_| !self.is_cross_checked(at, second_fault_index, started_phase));
+        let calm = self.fault_free_health.filter(|_| !self.is_cross_checked(at, second_fault_index, started_phase));
         let faults = [(first, at), (&other, started_phase.at)];
         let branch = || {
             let mut run = run.clone();

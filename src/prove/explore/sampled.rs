@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::placement::Aimed;
-use crate::base::{ColdSort, Name, Time};
+use crate::base::{DynSort, Name, Time};
 use crate::engine::Draws;
 use crate::fault::{FaultSpec, Trigger};
 use crate::prove::assess::classify::HarmClassifier;
@@ -36,26 +36,25 @@ pub struct Sampled {
 /// The parameters for sampling seeds with a fixed number of faults.
 pub(in crate::prove) struct SamplingOptions<'a> {
     pub(in crate::prove) runner: FaultedRunSimulator<'a>,
-    pub(in crate::prove) faults: u32,
+    pub(in crate::prove) fault_count: u32,
     pub(in crate::prove) test: RateTest,
     /// The possible targets, grouped by fault kind.
-    pub(in crate::prove) kinds: &'a [Vec<Aimed>],
+    pub(in crate::prove) targets_by_kind: &'a [Vec<Aimed>],
     /// The period in which faults are injected.
-    pub(in crate::prove) during: (Time, Time),
+    pub(in crate::prove) injection_period: (Time, Time),
     /// The minimum and maximum number of seeds.
-    pub(in crate::prove) seeds: RangeInclusive<u64>,
+    pub(in crate::prove) seed_count_range: RangeInclusive<u64>,
 }
 
 /// The state of seed sampling. It can be paused and resumed without changing the result.
 #[derive(Debug, Default)]
 pub(in crate::prove) struct SeedSampler {
-    sum: Sum,
-    count: Count,
+    totals: Sum,
+    run_counts: Count,
     decision: Option<Decision>,
-    /// The last seed that was run.
-    last: u64,
+    last_seed: u64,
     /// Whether the time budget ran out during a batch.
-    late: bool,
+    ran_out_of_time: bool,
 }
 
 impl SeedSampler {
@@ -66,59 +65,59 @@ impl SeedSampler {
         last_seed: u64,
         runner: &mut BatchRunner<'_, '_>,
     ) -> Result<(), Failed> {
-        let faults = options.faults;
+        let faults = options.fault_count;
         let what = progress::sampling_stage_name(faults);
-        let most = *options.seeds.end();
-        while self.needs_more_seeds(options) && self.last < last_seed && !runner.poll_is_out_of_time() {
-            runner.report_progress(&what, self.count.runs, most);
-            let from = self.last + 1;
+        let most = *options.seed_count_range.end();
+        while self.needs_more_seeds(options) && self.last_seed < last_seed && !runner.poll_is_out_of_time() {
+            runner.report_progress(&what, self.run_counts.runs, most);
+            let from = self.last_seed + 1;
             let to = (from - 1 + from.clamp(SEEDS_IN_FIRST_BATCH, SEEDS_PER_BATCH)).min(most);
-            let before = self.count;
+            let before = self.run_counts;
             let tally = runner.run_or_load_batch(&format!("sampled-{faults}/{from}"), to + 1 - from, |runner| {
                 let batch: Vec<u64> = (from..=to).collect();
-                let (earliest, latest) = options.during;
+                let (earliest, latest) = options.injection_period;
                 let drawn = |seed: &u64| {
-                    options.runner.run(*seed, &sample_faults(*seed, faults, options.kinds, earliest, latest))
+                    options.runner.run(*seed, &sample_faults(*seed, faults, options.targets_by_kind, earliest, latest))
                 };
                 aggregate_until_decided(
                     runner.map_parallel(&batch, drawn),
                     before,
-                    *options.seeds.start(),
+                    *options.seed_count_range.start(),
                     options.test,
                 )
             });
             let Some(BatchResult { tally, .. }) = none_if_timed_out(tally)? else {
-                self.late = true;
+                self.ran_out_of_time = true;
                 break;
             };
-            self.count.failed = self.count.failed.saturating_add(tally.refuted);
-            self.count.runs = self.count.runs.saturating_add(tally.runs);
-            self.decision = self.decision.or(options.test.decide(self.count));
-            self.sum.add_tally(&tally);
-            self.last = to;
+            self.run_counts.failed = self.run_counts.failed.saturating_add(tally.refuted);
+            self.run_counts.runs = self.run_counts.runs.saturating_add(tally.runs);
+            self.decision = self.decision.or(options.test.decide(self.run_counts));
+            self.totals.add_tally(&tally);
+            self.last_seed = to;
         }
         Ok(())
     }
 
     /// Whether more seeds are needed. One failing seed suffices, unless the failure rate itself is being estimated.
     fn needs_more_seeds(&self, options: &SamplingOptions<'_>) -> bool {
-        let (least, count) = (*options.seeds.start(), self.count);
+        let (least, count) = (*options.seed_count_range.start(), self.run_counts);
         let is_asked = count.runs < least || self.decision.is_none() && (least > 0 || count.failed == 0);
-        is_asked && self.last < *options.seeds.end() && !self.late
+        is_asked && self.last_seed < *options.seed_count_range.end() && !self.ran_out_of_time
     }
 
     /// The totals of the seeds that have been run.
     pub(in crate::prove) fn totals(&self) -> &Tally {
-        self.sum.so_far()
+        self.totals.so_far()
     }
 
     /// Whether a seed has refuted the plan.
     pub(in crate::prove) const fn has_failing_seed(&self) -> bool {
-        self.count.failed > 0
+        self.run_counts.failed > 0
     }
 
     pub(in crate::prove) fn finish(self, faults: u32) -> Sampled {
-        Sampled { faults, tally: self.sum.finish(), decision: self.decision }
+        Sampled { faults, tally: self.totals.finish(), decision: self.decision }
     }
 }
 
@@ -188,6 +187,6 @@ fn sample_faults(seed: u64, faults: u32, kinds: &[Vec<Aimed>], from: Time, to: T
         Some((aimed.when(Trigger::At(at)), at))
     };
     let mut all: Vec<(FaultSpec, Time)> = (0..faults).filter_map(one).collect();
-    all.cold_sort_by_key(|(_, at)| *at);
+    all.dyn_sort_by_key(|(_, at)| *at);
     all
 }

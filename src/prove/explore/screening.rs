@@ -5,26 +5,28 @@
 
 use super::alike::Reach;
 use super::fault_order::FaultKindPass;
-use super::forks::{Fork, ForkGenerator, ForkInjection, SingleFaultContext, WHOLE};
+use super::forks::{ForkGenerator, ForkInjection, PausedRunFork, SingleFaultContext, WHOLE};
 use super::singles::{self, Alike, INJECTIONS_PER_BATCH, Singles};
 use crate::prove::progress;
 use crate::prove::stored::batch::{BatchRunner, Failed, none_if_timed_out};
 use crate::prove::stored::tally::{Sum, Tally};
 
 /// The prefix of the names of the screening sample's batches of runs.
-pub(super) const SCREENING_BATCHES: &str = "screening/";
+pub(super) const SCREENING_BATCH_PREFIX: &str = "screening/";
 
-/// The search version that a proof certificate records if its proof was screened. Continues the numbers of `Course`.
-pub(in crate::prove) const SCREENED_COURSE: u32 = 4;
+/// The search version that a proof certificate records if the proof began with a screening sample of single faults. It
+/// follows the last version in `Course`.
+pub(in crate::prove) const SCREENED_SEARCH_VERSION: u32 = 4;
 
 /// The average number of simulation events in a fault-free run from which a proof is screened. The default number of
 /// seeds then takes over a minute of CPU time. An estimate.
-const MIN_EVENTS_PER_RUN: u64 = 20_000;
+const MIN_EVENTS_PER_RUN_FOR_SCREENING: u64 = 20_000;
 
 /// The approximate number of runs in the screening sample: under two minutes of CPU time on 30 nodes. An estimate.
-const SAMPLE_RUNS: u64 = 4_000;
+const SCREENING_SAMPLE_RUNS: u64 = 4_000;
 
-/// Whether a proof of a large cluster first runs a sample of its single faults, and stops if the sample refutes it.
+/// Whether a proof of a large cluster first runs a sample of its single faults, and stops if the sample refutes the
+/// plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FaultSampleScreening {
     Allowed,
@@ -33,7 +35,7 @@ pub(crate) enum FaultSampleScreening {
 
 /// Whether the totals of the fault-free runs show that a full search would be slow.
 pub(super) fn has_long_runs(fault_free: &Tally) -> bool {
-    fault_free.events / fault_free.runs.max(1) >= MIN_EVENTS_PER_RUN
+    fault_free.events / fault_free.runs.max(1) >= MIN_EVENTS_PER_RUN_FOR_SCREENING
 }
 
 /// Runs an evenly spaced sample of the single faults that the full search would run. `None` if no run of the sample
@@ -46,23 +48,23 @@ pub(super) fn find_refuting_sample(
         return Ok(None);
     }
     let mut sum = Sum::default();
-    none_if_timed_out(run_single_fault_sample(context, SAMPLE_RUNS, &mut sum, runner))?;
+    none_if_timed_out(run_single_fault_sample(context, SCREENING_SAMPLE_RUNS, &mut sum, runner))?;
     let tally = sum.finish();
     Ok((tally.refuted > 0).then(|| Singles {
-        instants: context.instants.count(),
-        aimed: context.aimed.len() as u64,
-        every: context.every,
+        instants: context.injection_points.count(),
+        aimed: context.targeted_faults.len() as u64,
+        every: context.stride,
         tally,
         alike: Some(Alike::default()),
         complete: false,
     }))
 }
 
-/// Adds up to `runs` runs to `sum`. A first pass over the injection points only counts the candidates.
+/// Adds up to `runs` runs to `totals`. A first pass over the injection points only counts the candidates.
 fn run_single_fault_sample(
     context: &SingleFaultContext<'_>,
     runs: u64,
-    sum: &mut Sum,
+    totals: &mut Sum,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<(), Failed> {
     runner.report_progress(progress::SCREENING_STAGE, 0, 0);
@@ -71,20 +73,20 @@ fn run_single_fault_sample(
     };
     let mut counter = generator(u64::MAX)?;
     while runner.fail_if_cancelled(counter.next_batch(usize::MAX, runner.stop_flag()))?.is_some() {}
-    let stride = counter.representatives.div_ceil(runs).max(1);
+    let stride = counter.representative_count.div_ceil(runs).max(1);
     let (mut forks, mut number) = (generator(stride)?, 0);
     while let Some(batch) = forks.next_batch(INJECTIONS_PER_BATCH, runner.stop_flag())? {
-        let sample: Vec<ForkInjection<'_>> = batch.iter().flat_map(Fork::representative_injections).collect();
-        sum.add_tally(&singles::run_injection_batch(
-            SCREENING_BATCHES,
+        let sample: Vec<ForkInjection<'_>> = batch.iter().flat_map(PausedRunFork::representative_injections).collect();
+        totals.add_tally(&singles::run_injection_batch(
+            SCREENING_BATCH_PREFIX,
             number,
             context,
-            context.calm.as_ref(),
+            context.fault_free_health.as_ref(),
             &sample,
             runner,
         )?);
         number += 1;
-        runner.report_progress(progress::SCREENING_STAGE, sum.so_far().runs, counter.representatives / stride);
+        runner.report_progress(progress::SCREENING_STAGE, totals.so_far().runs, counter.representative_count / stride);
     }
     Ok(())
 }

@@ -7,8 +7,8 @@ use super::alike::{Manner, Reach};
 use super::forks::SingleFaultContext;
 use super::placement::Aimed;
 use super::sampled::{FaultedRunSimulator, SamplingOptions, SeedSampler};
-use super::screening::{self, FaultSampleScreening, SCREENING_BATCHES};
-use super::shortcuts::{EARLY_STOP_BATCHES, FULL_RUN_BATCHES, REPRESENTATIVE_BATCHES};
+use super::screening::{self, FaultSampleScreening, SCREENING_BATCH_PREFIX};
+use super::shortcuts::{EARLY_STOP_BATCH_PREFIX, FULL_RUN_BATCH_PREFIX, REPRESENTATIVE_BATCH_PREFIX};
 use super::summary::{proof_scope, summary_sentence, unfired_fault_hints};
 use super::windows::{self, VulnerableWindows};
 use super::{pairs, singles};
@@ -40,66 +40,67 @@ use crate::statistics::sequential::RateTest;
 /// The seed of the runs in which faults are enumerated.
 pub const ENUMERATED_SEED: u64 = 1;
 
-/// About how many fault-free seeds run before `--fail-fast` or the screening of a large cluster injects single faults.
-const INITIAL_SEEDS: u64 = 32;
+/// The approximate number of fault-free seeds that run first if single faults are injected early, as with `--fail-fast`
+/// or the screening sample of a large cluster.
+const INITIAL_FAULT_FREE_SEEDS: u64 = 32;
 
-/// Measuring when the upgrade is vulnerable to faults may add one part in this many to the simulation events of a
-/// proof.
-const WINDOWS_BUDGET_DIVISOR: u64 = 12;
+/// Limits the cost of measuring when the upgrade is vulnerable to faults: the proof's simulation events, divided by
+/// this number.
+const VULNERABLE_WINDOW_BUDGET_DIVISOR: u64 = 12;
 
 /// The version of the search procedure, which sets the order and length of runs. Certificate digests depend on it, but
 /// verdicts do not. Only the newest version is used: certificates with another version are from older models, whose
 /// proofs are redone from scratch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Course {
-    /// All fault-free seeds come first, and every refuting run continues to its end.
+    /// Search version 1: all fault-free seeds run first, and every refuting run continues to its end.
     First = 1,
-    /// With `--fail-fast`, single faults come after the first few fault-free seeds. A run that is refuted by lost
-    /// requests ends with its fault.
+    /// Search version 2: with `--fail-fast`, single faults come after the first few fault-free seeds. A run that is
+    /// refuted by lost requests ends with its fault.
     Second = 2,
-    /// Like `Second`, but a run ends when the cluster has recovered from all its faults.
+    /// Search version 3: like version 2, but a run ends when the cluster has recovered from all its faults.
     Third = 3,
 }
 
 impl Course {
-    /// The version that new searches use.
+    /// The version of the search procedure that new proofs use.
     pub const NEWEST: Course = Course::Third;
 }
 
 /// How much analysis a search does beyond its verdict. Each level includes the previous levels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::prove) enum AnalysisDepth {
-    /// Finds the flaws and residual risks (avoidable and unavoidable harm from faults).
-    Flaws,
-    /// Also measures for how long during the upgrade a fault can cause each kind of harm.
-    Windows,
-    /// Also builds a counterexample and diagnoses the causes of the flaws (avoidable harm from faults).
+    /// The lowest level: finds only the flaws and residual risks (avoidable and unavoidable harm from faults).
+    ClassifyHarm,
+    /// This level also measures for how long during the upgrade a fault can cause each kind of harm.
+    VulnerableWindows,
+    /// This level also builds a counterexample and diagnoses the causes of the flaws (avoidable harm from faults).
     Counterexample,
-    /// Also tests fixes for the flaws (avoidable harm from faults).
+    /// This level also tests fixes for the flaws (avoidable harm from faults).
     Fixes,
 }
 
 /// The state of a proof in progress.
 struct ProofSearch<'s, 'a, 'w> {
     plan: &'s Scenario,
-    ask: &'s Ask,
-    manner: Manner,
+    options: &'s Ask,
+    search_mode: Manner,
     screening: FaultSampleScreening,
     /// Whether the cluster was large enough to be screened with a sample of single faults.
     was_screened: bool,
-    /// Whether the search ended because that screening sample refuted the plan.
+    /// Whether the search ended early because the screening sample of single faults refuted the plan.
     stopped_after_screening: bool,
-    terms: Vec<Term>,
-    /// For each number of faults from 1, the scenario with that objective, and its classifier.
-    levels: Vec<(Scenario, HarmClassifier)>,
+    outage_delays: Vec<Term>,
+    /// For each number of faults from 1, the scenario with the objective for that number, and its harm classifier.
+    scenarios_by_fault_count: Vec<(Scenario, HarmClassifier)>,
     stages: Vec<Stage>,
     /// When the fault-free upgrade starts and ends, once that is known.
-    during: Option<(Time, Time)>,
+    upgrade_period: Option<(Time, Time)>,
     /// The fault kinds and the periods of the fault-free upgrade that the risk plot shows, once they are known.
-    map: RiskPlotData,
+    risk_plot: RiskPlotData,
     windows: Option<VulnerableWindows>,
     /// Why no fault could be injected, if one was requested.
-    unplaced: Option<&'static str>,
+    no_injection_reason: Option<&'static str>,
     runner: BatchRunner<'a, 'w>,
 }
 
@@ -131,8 +132,12 @@ pub(crate) fn prove_with_screening(
 }
 
 /// Like [`prove`], with the same verdict but without a counterexample.
-pub(crate) fn prove_without_causes(plan: &Scenario, ask: &Ask, work: &mut Work<'_>) -> Result<Proof, Failed> {
-    prove_to_depth(plan, ask, Manner::default(), FaultSampleScreening::Disabled, AnalysisDepth::Flaws, work)
+pub(crate) fn prove_without_counterexample(
+    plan: &Scenario,
+    options: &Ask,
+    work: &mut Work<'_>,
+) -> Result<Proof, Failed> {
+    prove_to_depth(plan, options, Manner::default(), FaultSampleScreening::Disabled, AnalysisDepth::ClassifyHarm, work)
 }
 
 /// Like [`prove_with_screening`], but does only the analysis that `depth` asks for.
@@ -146,17 +151,17 @@ pub(in crate::prove) fn prove_to_depth(
 ) -> Result<Proof, Failed> {
     let (stop, over) = (work.stop, work.over);
     let without_faults = |plan: &Scenario| held_to(plan, request, 0, &[]);
-    let review = review_despite_time_budget(stop, over, |stop| {
+    let review = review_assumptions_even_if_out_of_time(stop, over, |stop| {
         AssumptionReview::new(&without_faults(plan), ENUMERATED_SEED, stop)
     })?;
     let basis = review.scenario_to_simulate(plan);
     let mut proof = search_for_violation(&basis, request, search_mode, screening, depth, work)?;
-    // A shard has no verdict of its own.
+    // A shard runs only part of the search and has no verdict, so skip the review of assumptions.
     if search_mode.part.is_some() {
         return Ok(proof);
     }
     let simulated = proof.verdict;
-    proof.caveats = review_despite_time_budget(stop, over, |stop| {
+    proof.caveats = review_assumptions_even_if_out_of_time(stop, over, |stop| {
         review.caveats(&without_faults(&basis), simulated, ProgressAndCancellation::new(stop, work.progress))
     })?;
     proof.existing_problems = sim::pre_upgrade_problems(&basis, ENUMERATED_SEED);
@@ -166,7 +171,7 @@ pub(in crate::prove) fn prove_to_depth(
     }
     proof.levels = verdicts_by_fault_count(&proof);
     if let Some(witness) = proof.stages.first().and_then(|stage| stage.tally.first.as_ref()) {
-        proof.findings = review_despite_time_budget(stop, over, |stop| {
+        proof.findings = review_assumptions_even_if_out_of_time(stop, over, |stop| {
             let (held, watch) = (without_faults(&basis), Watch { stop, ..Watch::default() });
             let mut finished = sim::run(&held, witness.seed, watch)?;
             findings::add_findings(&mut finished, &held, plan, watch)?;
@@ -175,8 +180,9 @@ pub(in crate::prove) fn prove_to_depth(
     }
     proof.risks.add_workload_locations(plan);
     let found = &mut proof.risks.flaws;
-    let problems =
-        review_despite_time_budget(stop, over, |stop| flaws::diagnose_each_flaw(&basis, request, found, stop))?;
+    let problems = review_assumptions_even_if_out_of_time(stop, over, |stop| {
+        flaws::diagnose_each_flaw(&basis, request, found, stop)
+    })?;
     let is_cut_short = search_mode.fail_fast || proof.stopped_after_screening || proof.over_after.is_some();
     let tests_fixes = depth == AnalysisDepth::Fixes && !is_cut_short;
     match flaws::add_causes_and_fixes(&basis, request, found, &problems, tests_fixes.then_some(&*work)) {
@@ -188,7 +194,7 @@ pub(in crate::prove) fn prove_to_depth(
 
 /// Completes the few runs that test assumed values even if the time budget runs out, so that `verify` reaches the same
 /// verdict.
-fn review_despite_time_budget<T>(
+fn review_assumptions_even_if_out_of_time<T>(
     stop: &AtomicBool,
     is_out_of_time: &dyn Fn() -> bool,
     review: impl Fn(Option<&AtomicBool>) -> Result<T, InternalError>,
@@ -219,22 +225,22 @@ pub(in crate::prove) fn search_for_violation(
     let runner = BatchRunner::new(work)?.with_shard(search_mode.part);
     let mut search = ProofSearch {
         plan,
-        ask: request,
-        manner: search_mode,
+        options: request,
+        search_mode,
         screening,
         was_screened: false,
         stopped_after_screening: false,
-        terms,
-        levels,
+        outage_delays: terms,
+        scenarios_by_fault_count: levels,
         stages: Vec::new(),
-        during: None,
-        map: RiskPlotData::default(),
+        upgrade_period: None,
+        risk_plot: RiskPlotData::default(),
         windows: None,
-        unplaced: None,
+        no_injection_reason: None,
         runner,
     };
     search.run()?;
-    if depth >= AnalysisDepth::Windows {
+    if depth >= AnalysisDepth::VulnerableWindows {
         search.measure_vulnerable_windows()?;
     }
     let witness = search.stages.iter().find_map(|stage| stage.tally.first.as_ref().map(|first| (stage.faults, first)));
@@ -247,8 +253,8 @@ pub(in crate::prove) fn search_for_violation(
             if small {
                 search.runner.report_progress("minimizing the counterexample", 0, 0);
             }
-            let level = scenario_and_classifier_for(&search.levels, faults);
-            let held = level.map_or_else(|| held_to(plan, request, 0, &search.terms), |(held, _)| held.clone());
+            let level = scenario_and_classifier_for(&search.scenarios_by_fault_count, faults);
+            let held = level.map_or_else(|| held_to(plan, request, 0, &search.outage_delays), |(held, _)| held.clone());
             let classifier = level.map(|(_, classifier)| classifier);
             let (stop, over) = (search.runner.stop_flag(), search.runner.timeout_callback());
             Some(counterexample::build_counterexample(plan, held, classifier, witness, small, stop, over)?)
@@ -275,35 +281,35 @@ fn scenario_and_classifier_for(
 
 impl ProofSearch<'_, '_, '_> {
     fn run(&mut self) -> Result<(), Failed> {
-        let weighs = self.ask.faults_per_hour.is_some();
-        let hurries = self.manner.fail_fast && self.ask.faults > 0 && !weighs;
+        let weighs = self.options.faults_per_hour.is_some();
+        let hurries = self.search_mode.fail_fast && self.options.faults > 0 && !weighs;
         let mut calm = SeedSampler::default();
         if hurries {
-            self.sample_seeds(&mut calm, 0, INITIAL_SEEDS)?;
+            self.sample_seeds(&mut calm, 0, INITIAL_FAULT_FREE_SEEDS)?;
             if !calm.has_failing_seed() && !self.runner.poll_is_out_of_time() {
                 self.inject_single_faults()?;
             }
-        } else if self.screening == FaultSampleScreening::Allowed && self.manner == Manner::default() && !weighs {
-            self.sample_seeds(&mut calm, 0, INITIAL_SEEDS)?;
+        } else if self.screening == FaultSampleScreening::Allowed && self.search_mode == Manner::default() && !weighs {
+            self.sample_seeds(&mut calm, 0, INITIAL_FAULT_FREE_SEEDS)?;
             let is_open = !calm.has_failing_seed() && !self.runner.has_timed_out();
-            if self.ask.faults > 0 && is_open && screening::has_long_runs(calm.totals()) {
+            if self.options.faults > 0 && is_open && screening::has_long_runs(calm.totals()) {
                 self.screen_single_faults()?;
             }
         }
         if !self.is_refuted() {
             self.sample_seeds(&mut calm, 0, u64::MAX)?;
         }
-        self.stages.insert(0, Stage::sampled(calm.finish(0), 0, self.ask.confidence));
-        if self.is_refuted() && !weighs || self.ask.faults == 0 || self.runner.poll_is_out_of_time() {
+        self.stages.insert(0, Stage::sampled(calm.finish(0), 0, self.options.confidence));
+        if self.is_refuted() && !weighs || self.options.faults == 0 || self.runner.poll_is_out_of_time() {
             return Ok(());
         }
         if !hurries {
             self.inject_single_faults()?;
         }
-        if self.unplaced.is_some() {
+        if self.no_injection_reason.is_some() {
             return Ok(());
         }
-        for faults in 1..=self.ask.faults {
+        for faults in 1..=self.options.faults {
             if faults == 2 && !self.is_refuted() {
                 self.inject_fault_pairs()?;
             }
@@ -313,7 +319,7 @@ impl ProofSearch<'_, '_, '_> {
             let mut sampling = SeedSampler::default();
             self.sample_seeds(&mut sampling, faults, u64::MAX)?;
             let aimed = self.targets_by_kind().iter().map(Vec::len).sum::<usize>() as u64;
-            self.stages.push(Stage::sampled(sampling.finish(faults), aimed, self.ask.confidence));
+            self.stages.push(Stage::sampled(sampling.finish(faults), aimed, self.options.confidence));
         }
         Ok(())
     }
@@ -321,15 +327,15 @@ impl ProofSearch<'_, '_, '_> {
     /// Injects a sample of the single faults, and keeps the result only if it refutes the plan.
     fn screen_single_faults(&mut self) -> Result<(), Failed> {
         self.was_screened = true;
-        let (one, classifier) = &self.levels[0];
-        let aimed = Aimed::excluding_client_nodes(&self.ask.kinds, &self.plan.spec);
+        let (one, classifier) = &self.scenarios_by_fault_count[0];
+        let aimed = Aimed::excluding_client_nodes(&self.options.kinds, &self.plan.spec);
         let stop = self.runner.stop_flag();
         let context =
             SingleFaultContext::from_fault_free_run(one, classifier, ENUMERATED_SEED, &aimed, Reach::Classes, stop);
         let Some(context) = none_if_timed_out(self.runner.fail_if_cancelled(context))? else { return Ok(()) };
         if let Some(found) = screening::find_refuting_sample(&context, &mut self.runner)? {
-            self.during = Some(context.instants.during);
-            self.map.activities = context.activities.clone();
+            self.upgrade_period = Some(context.injection_points.during);
+            self.risk_plot.notable_periods = context.notable_periods.clone();
             self.stopped_after_screening = true;
             self.stages.push(Stage::singles(found));
         }
@@ -338,22 +344,22 @@ impl ProofSearch<'_, '_, '_> {
 
     /// Injects one fault at each injection point of the fault-free run.
     fn inject_single_faults(&mut self) -> Result<(), Failed> {
-        let (one, classifier) = &self.levels[0];
-        let aimed = Aimed::excluding_client_nodes(&self.ask.kinds, &self.plan.spec);
+        let (one, classifier) = &self.scenarios_by_fault_count[0];
+        let aimed = Aimed::excluding_client_nodes(&self.options.kinds, &self.plan.spec);
         let context = SingleFaultContext::from_fault_free_run(
             one,
             classifier,
             ENUMERATED_SEED,
             &aimed,
-            self.manner.reach,
+            self.search_mode.reach,
             self.runner.stop_flag(),
         );
         let Some(context) = none_if_timed_out(self.runner.fail_if_cancelled(context))? else { return Ok(()) };
-        self.during = Some(context.instants.during);
-        self.map.activities = context.activities.clone();
-        let found = singles::enumerate_single_faults(&context, self.manner, &mut self.runner)?;
+        self.upgrade_period = Some(context.injection_points.during);
+        self.risk_plot.notable_periods = context.notable_periods.clone();
+        let found = singles::enumerate_single_faults(&context, self.search_mode, &mut self.runner)?;
         if found.complete && found.tally.runs == 0 {
-            self.unplaced = Some(match aimed.is_empty() {
+            self.no_injection_reason = Some(match aimed.is_empty() {
                 true => "none of the requested fault kinds has a target in this cluster",
                 false => {
                     "the upgrade has no phases and changes nothing, so there is no point at which to inject a fault"
@@ -368,60 +374,70 @@ impl ProofSearch<'_, '_, '_> {
     /// Injects pairs of faults. Only the core fault kinds are used, because they are few enough to enumerate.
     fn inject_fault_pairs(&mut self) -> Result<(), Failed> {
         let core = |kind: &&'static FaultEntry| kind.set == FaultSet::Core;
-        let kinds: Vec<&'static FaultEntry> = self.ask.kinds.iter().copied().filter(core).collect();
+        let kinds: Vec<&'static FaultEntry> = self.options.kinds.iter().copied().filter(core).collect();
         let aimed = Aimed::excluding_client_nodes(&kinds, &self.plan.spec);
         if aimed.is_empty() {
             return Ok(());
         }
-        let (two, classifier) = &self.levels[1];
-        let found =
-            pairs::enumerate_pairs(two, ENUMERATED_SEED, classifier, &aimed, self.manner.reach, &mut self.runner)?;
+        let (two, classifier) = &self.scenarios_by_fault_count[1];
+        let found = pairs::enumerate_fault_pairs(
+            two,
+            ENUMERATED_SEED,
+            classifier,
+            &aimed,
+            self.search_mode.reach,
+            &mut self.runner,
+        )?;
         self.stages.push(Stage::pairs(found));
         Ok(())
     }
 
     /// The targets of each requested fault kind that has a target.
     fn targets_by_kind(&self) -> Vec<Vec<Aimed>> {
-        let kinds = self.ask.kinds.iter().map(|kind| Aimed::excluding_client_nodes(&[*kind], &self.plan.spec));
+        let kinds = self.options.kinds.iter().map(|kind| Aimed::excluding_client_nodes(&[*kind], &self.plan.spec));
         kinds.filter(|aimed| !aimed.is_empty()).collect()
     }
 
     /// Continues sampling seeds with this number of faults, up to about seed `last_seed`.
     fn sample_seeds(&mut self, sampling: &mut SeedSampler, fault_count: u32, last_seed: u64) -> Result<(), Failed> {
-        let least = if self.ask.faults_per_hour.is_some() { weighing::SEEDS_LEAST } else { 0 };
+        let least = if self.options.faults_per_hour.is_some() { weighing::SEEDS_LEAST } else { 0 };
         let question = SamplingOptions {
             runner: FaultedRunSimulator {
-                plan: &held_to(self.plan, self.ask, fault_count, &self.terms),
-                classifier: scenario_and_classifier_for(&self.levels, fault_count).map(|(_, classifier)| classifier),
+                plan: &held_to(self.plan, self.options, fault_count, &self.outage_delays),
+                classifier: scenario_and_classifier_for(&self.scenarios_by_fault_count, fault_count)
+                    .map(|(_, classifier)| classifier),
                 stop: self.runner.stop_flag(),
             },
-            faults: fault_count,
-            test: RateTest { bound: self.ask.bound, risk: 1.0 - self.ask.confidence },
-            kinds: &self.targets_by_kind(),
-            during: self.during.unwrap_or_default(),
-            seeds: least.min(self.ask.seeds)..=self.ask.seeds,
+            fault_count,
+            test: RateTest { bound: self.options.bound, risk: 1.0 - self.options.confidence },
+            targets_by_kind: &self.targets_by_kind(),
+            injection_period: self.upgrade_period.unwrap_or_default(),
+            seed_count_range: least.min(self.options.seeds)..=self.options.seeds,
         };
         sampling.run_seeds_until_decided(&question, last_seed, &mut self.runner)
     }
 
     /// For each violation that single faults have caused, measures for how long during the upgrade a fault causes it.
     fn measure_vulnerable_windows(&mut self) -> Result<(), Failed> {
-        let (Some((_, end)), Some((plan, classifier))) = (self.during, self.levels.first()) else { return Ok(()) };
-        let is_cut_short = self.stopped_after_screening || self.manner.fail_fast && self.is_refuted();
+        let (Some((_, end)), Some((plan, classifier))) = (self.upgrade_period, self.scenarios_by_fault_count.first())
+        else {
+            return Ok(());
+        };
+        let is_cut_short = self.stopped_after_screening || self.search_mode.fail_fast && self.is_refuted();
         // A shard sees only some of the violations, so the vulnerable periods are measured when the shards are merged.
-        if self.manner.part.is_some() || is_cut_short || self.stages[0].tally.refuted > 0 {
+        if self.search_mode.part.is_some() || is_cut_short || self.stages[0].tally.refuted > 0 {
             return Ok(());
         }
         let events = self.stages.iter().fold(0_u64, |events, stage| events.saturating_add(stage.tally.events));
         let per_run = self.stages[0].tally.events / self.stages[0].tally.runs.max(1);
-        let aimed = Aimed::excluding_client_nodes(&self.ask.kinds, &self.plan.spec);
-        let question = windows::WindowOptions {
+        let aimed = Aimed::excluding_client_nodes(&self.options.kinds, &self.plan.spec);
+        let question = windows::VulnerableWindowOptions {
             runner: FaultedRunSimulator { plan, classifier: Some(classifier), stop: self.runner.stop_flag() },
-            aimed: &aimed,
-            found: &self.violations_so_far(),
-            end,
-            budget: events / WINDOWS_BUDGET_DIVISOR / per_run.max(1),
-            runs_max: self.ask.seeds,
+            targeted_faults: &aimed,
+            known_violations: &self.violations_so_far(),
+            upgrade_end: end,
+            total_runs: events / VULNERABLE_WINDOW_BUDGET_DIVISOR / per_run.max(1),
+            max_runs_per_stratum: self.options.seeds,
         };
         let windows = windows::measure_vulnerable_windows(&question, &mut self.runner)?;
         if windows.tally.refuted > 0 && self.stages.iter().all(|stage| stage.faults != 1 || stage.tally.refuted == 0) {
@@ -435,32 +451,44 @@ impl ProofSearch<'_, '_, '_> {
     /// The violations so far, without those of the duplicate runs that cross-check early stopping, or that the
     /// full search repeats after a screening sample.
     fn violations_so_far(&self) -> Violations {
-        let is_repeated = |batch: &str| batch.starts_with(SCREENING_BATCHES) && !self.stopped_after_screening;
-        self.runner.violations_of_batches(|batch| !batch.starts_with(EARLY_STOP_BATCHES) && !is_repeated(batch))
+        let is_repeated = |batch: &str| batch.starts_with(SCREENING_BATCH_PREFIX) && !self.stopped_after_screening;
+        self.runner.violations_of_batches(|batch| !batch.starts_with(EARLY_STOP_BATCH_PREFIX) && !is_repeated(batch))
     }
 
     fn risks(&self) -> Risks {
         let found = self.violations_so_far();
-        // The plot shows the timeline of one seed, so it uses other seeds only for kinds that it would otherwise miss.
+        // The risk plot shows the timeline of the enumerated seed. Add points from other seeds only for fault kinds
+        // that would otherwise be missing.
         let enumerated = self.runner.violations_of_batches(|batch| match self.stopped_after_screening {
-            true => batch.starts_with(SCREENING_BATCHES),
-            false => batch.starts_with(REPRESENTATIVE_BATCHES) || batch.starts_with(FULL_RUN_BATCHES),
+            true => batch.starts_with(SCREENING_BATCH_PREFIX),
+            false => batch.starts_with(REPRESENTATIVE_BATCH_PREFIX) || batch.starts_with(FULL_RUN_BATCH_PREFIX),
         });
         let plotted: BTreeSet<&String> = enumerated.marks.iter().map(|mark| &mark.kind).collect();
         let sampled = found.marks.iter().filter(|mark| !plotted.contains(&mark.kind));
         let marks = enumerated.marks.iter().chain(sampled).cloned().collect();
         let kinds = self.targets_by_kind().iter().map(|aimed| (aimed[0].kind.entry.name, aimed.len() as u64)).collect();
-        let map = RiskPlotData { kinds, marks, end: self.during.unwrap_or_default().1, ..self.map.clone() };
-        let mut risks = Risks::new(&found, &enumerated, self.windows.as_ref(), map, self.ask.confidence);
-        risks.assume(self.ask.faults_per_hour.map(FailureRate::FaultsPerHour).unwrap_or_default());
+        let map = RiskPlotData {
+            target_counts_by_kind: kinds,
+            points: marks,
+            end: self.upgrade_period.unwrap_or_default().1,
+            ..self.risk_plot.clone()
+        };
+        let mut risks = Risks::new(&found, &enumerated, self.windows.as_ref(), map, self.options.confidence);
+        risks.assume(self.options.faults_per_hour.map(FailureRate::FaultsPerHour).unwrap_or_default());
         risks
     }
 
     /// The probability that an upgrade fails, if a fault rate was given and the upgrade's duration is known.
     fn failure_probability(&self) -> Option<Weighed> {
-        let (from, to) = self.during?;
-        let rate = self.ask.faults_per_hour?;
-        Some(weighing::failure_probability(&self.stages, self.ask.faults, rate, self.ask.confidence, to.since(from)))
+        let (from, to) = self.upgrade_period?;
+        let rate = self.options.faults_per_hour?;
+        Some(weighing::failure_probability(
+            &self.stages,
+            self.options.faults,
+            rate,
+            self.options.confidence,
+            to.since(from),
+        ))
     }
 
     fn is_refuted(&self) -> bool {
@@ -468,7 +496,7 @@ impl ProofSearch<'_, '_, '_> {
     }
 
     fn into_proof(self, checks: Vec<Finding>, counterexample: Option<Counterexample>) -> Proof {
-        let (plan, ask) = (self.plan, self.ask);
+        let (plan, ask) = (self.plan, self.options);
         let undecided = self.undecided_reasons();
         let verdict = match (self.is_refuted(), undecided.is_empty()) {
             (true, _) => Verdict::Refuted,
@@ -479,7 +507,7 @@ impl ProofSearch<'_, '_, '_> {
             faults,
             own: faults == 0 || plan.objective_with_faults.iter().any(|(number, _)| *number <= faults),
             says: describe_objective(
-                &held_to(plan, ask, faults, &self.terms),
+                &held_to(plan, ask, faults, &self.outage_delays),
                 faults > 0 && !scenario_limits_time_at_risk(plan, faults),
             ),
         });
@@ -505,10 +533,10 @@ impl ProofSearch<'_, '_, '_> {
             undecided: if verdict == Verdict::Undecided { undecided } else { Vec::new() },
             caveats: Caveats::default(),
             existing_problems: Vec::new(),
-            scope: proof_scope(plan, ask, self.manner),
+            scope: proof_scope(plan, ask, self.search_mode),
             objectives: objectives.collect(),
-            outage_s: outage::sum(&self.terms).as_secs_f64(),
-            outage: self.terms,
+            outage_s: outage::sum(&self.outage_delays).as_secs_f64(),
+            outage: self.outage_delays,
             checks,
             stages: self.stages,
             stopped_after_screening: self.stopped_after_screening,
@@ -525,15 +553,15 @@ impl ProofSearch<'_, '_, '_> {
     /// The reasons why the search is incomplete, one per line.
     fn undecided_reasons(&self) -> Vec<String> {
         let mut missing: Vec<String> =
-            self.unplaced.iter().map(|why| format!("no fault was injected: {why}")).collect();
+            self.no_injection_reason.iter().map(|why| format!("no fault was injected: {why}")).collect();
         for stage in self.stages.iter().filter(|stage| !stage.complete || stage.tally.undecided > 0) {
             let faults = count_phrase(stage.faults, "fault");
-            let all = stage.tally.runs >= self.ask.seeds;
+            let all = stage.tally.runs >= self.options.seeds;
             missing.push(match (stage.tally.undecided, stage.decision, stage.rate) {
                 (0, None, Some(rate)) if all => format!(
                     "{} runs with {faults} are too few to show a failure rate below {} (it may be up to {:.4}); \
                      raise --seeds or --bound",
-                    stage.tally.runs, self.ask.bound, rate[1]
+                    stage.tally.runs, self.options.bound, rate[1]
                 ),
                 (0, ..) => format!("the time budget ran out after {} runs with {faults}", stage.tally.runs),
                 (limited, ..) => format!(
@@ -541,12 +569,12 @@ impl ProofSearch<'_, '_, '_> {
                 ),
             });
         }
-        let expected = self.ask.faults as usize + 1;
+        let expected = self.options.faults as usize + 1;
         if self.stages.iter().filter(|stage| stage.rate.is_some()).count() < expected && missing.is_empty() {
             missing.push("the time budget ran out before all stages of the proof had run".to_owned());
         }
         let hidden = self.plan.spec.control_plane.managed;
-        if hidden && self.ask.laws.as_ref().is_some_and(|asked| asked.contains(&laws::ETCD_QUORUM)) {
+        if hidden && self.options.laws.as_ref().is_some_and(|asked| asked.contains(&laws::ETCD_QUORUM)) {
             missing.push(
                 "the etcd-quorum invariant cannot be checked: etcd is not observable in this managed control plane"
                     .to_owned(),

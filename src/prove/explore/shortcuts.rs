@@ -9,9 +9,9 @@ use crate::prove::stored::tally::Tally;
 
 /// The name prefixes of stored results: for the faults that represent their equivalence classes, and for the
 /// cross-check sample when run to the end and when stopped early.
-pub(in crate::prove) const REPRESENTATIVE_BATCHES: &str = "singles/";
-pub(in crate::prove) const FULL_RUN_BATCHES: &str = "singles-alike/";
-pub(in crate::prove) const EARLY_STOP_BATCHES: &str = "singles-followed/";
+pub(in crate::prove) const REPRESENTATIVE_BATCH_PREFIX: &str = "singles/";
+pub(in crate::prove) const FULL_RUN_BATCH_PREFIX: &str = "singles-alike/";
+pub(in crate::prove) const EARLY_STOP_BATCH_PREFIX: &str = "singles-followed/";
 
 /// The result of cross-checking equivalence classes and early stopping on a sample of single faults.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -34,13 +34,13 @@ impl Shortcuts {
             let kinds = batches.iter().filter(|(name, _)| name.starts_with(sort)).flat_map(|(_, tally)| &tally.by_kind);
             kinds.filter(|(_, counts)| counts.refuted > 0).map(|(kind, _)| kind).collect()
         };
-        let missed_kinds = refuting(FULL_RUN_BATCHES)
-            .difference(&refuting(REPRESENTATIVE_BATCHES))
+        let missed_kinds = refuting(FULL_RUN_BATCH_PREFIX)
+            .difference(&refuting(REPRESENTATIVE_BATCH_PREFIX))
             .map(|kind| (*kind).clone())
             .collect();
         let mut found = Shortcuts { missed_kinds, ..Shortcuts::default() };
         for ((_, whole), (name, followed)) in batches.iter().zip(batches.iter().skip(1)) {
-            if name.starts_with(EARLY_STOP_BATCHES) {
+            if name.starts_with(EARLY_STOP_BATCH_PREFIX) {
                 found.both_ways += followed.runs;
                 found.refuted_to_the_end += whole.refuted;
                 found.refuted_until_over += followed.refuted;

@@ -8,8 +8,8 @@ use serde::Serialize;
 
 use super::alike::{Manner, Reach};
 use super::fault_order::FaultKindPass;
-use super::forks::{Fork, ForkGenerator, ForkInjection, SingleFaultContext};
-use super::shortcuts::{EARLY_STOP_BATCHES, FULL_RUN_BATCHES, REPRESENTATIVE_BATCHES};
+use super::forks::{ForkGenerator, ForkInjection, PausedRunFork, SingleFaultContext};
+use super::shortcuts::{EARLY_STOP_BATCH_PREFIX, FULL_RUN_BATCH_PREFIX, REPRESENTATIVE_BATCH_PREFIX};
 use crate::base::Time;
 use crate::fault::FaultSpec;
 use crate::prove::assess::classify::HarmClassifier;
@@ -45,7 +45,8 @@ pub struct Singles {
     pub complete: bool,
 }
 
-/// The number of injections skipped as equivalent, and the result of the cross-check sample.
+/// The number of fault injections that were skipped as equivalent to others, and the result of the random sample that
+/// cross-checks the skipping.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Alike {
     /// The number of injections that were skipped because an equivalent one was run.
@@ -66,9 +67,9 @@ pub(in crate::prove) fn enumerate_single_faults(
     let complete = none_if_timed_out(run_single_fault_batches(context, search_mode, &mut sum, &mut alike, runner))?
         .unwrap_or(false);
     Ok(Singles {
-        instants: context.instants.count(),
-        aimed: context.aimed.len() as u64,
-        every: context.every,
+        instants: context.injection_points.count(),
+        aimed: context.targeted_faults.len() as u64,
+        every: context.stride,
         tally: sum.finish(),
         alike: (search_mode.reach == Reach::Classes).then_some(alike),
         complete,
@@ -79,44 +80,52 @@ pub(in crate::prove) fn enumerate_single_faults(
 fn run_single_fault_batches(
     context: &SingleFaultContext<'_>,
     search_mode: Manner,
-    sum: &mut Sum,
-    alike: &mut Alike,
+    totals: &mut Sum,
+    equivalence_stats: &mut Alike,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<bool, Failed> {
     let (mut number, mut placed) = (0_u32, 0);
-    let has_any = |round: &&FaultKindPass| context.aimed.iter().any(|aimed| round.includes(aimed.kind));
+    let has_any = |round: &&FaultKindPass| context.targeted_faults.iter().any(|aimed| round.includes(aimed.kind));
     for round in FaultKindPass::passes_in_order(search_mode.fail_fast).iter().filter(has_any) {
-        let (mut forks, left_out) = (ForkGenerator::new(context, search_mode.reach, *round)?, alike.left_out);
+        let (mut forks, left_out) =
+            (ForkGenerator::new(context, search_mode.reach, *round)?, equivalence_stats.left_out);
         runner.report_progress(progress::SINGLE_FAULTS_STAGE, placed, context.injection_count());
         while let Some(batch) = forks
             .next_batch(INJECTIONS_PER_BATCH.min(INJECTIONS_IN_FIRST_BATCH << number.min(16)), runner.stop_flag())?
         {
-            let standing: Vec<ForkInjection<'_>> = batch.iter().flat_map(Fork::representative_injections).collect();
-            sum.add_tally(&run_injection_batch(
-                REPRESENTATIVE_BATCHES,
+            let standing: Vec<ForkInjection<'_>> =
+                batch.iter().flat_map(PausedRunFork::representative_injections).collect();
+            totals.add_tally(&run_injection_batch(
+                REPRESENTATIVE_BATCH_PREFIX,
                 number,
                 context,
-                context.calm.as_ref(),
+                context.fault_free_health.as_ref(),
                 &standing,
                 runner,
             )?);
-            alike.left_out = left_out + forks.left_out;
-            let sample: Vec<ForkInjection<'_>> = batch.iter().flat_map(Fork::cross_check_injections).collect();
+            equivalence_stats.left_out = left_out + forks.skipped_injections;
+            let sample: Vec<ForkInjection<'_>> = batch.iter().flat_map(PausedRunFork::cross_check_injections).collect();
             if !sample.is_empty() {
-                let whole = run_injection_batch(FULL_RUN_BATCHES, number, context, None, &sample, runner)?;
-                (alike.checked, alike.refuted) = (alike.checked + whole.runs, alike.refuted + whole.refuted);
-                sum.add_tally(&whole);
-                if let Some(calm) = &context.calm {
-                    run_injection_batch(EARLY_STOP_BATCHES, number, context, Some(calm), &sample, runner)?;
+                let whole = run_injection_batch(FULL_RUN_BATCH_PREFIX, number, context, None, &sample, runner)?;
+                (equivalence_stats.checked, equivalence_stats.refuted) =
+                    (equivalence_stats.checked + whole.runs, equivalence_stats.refuted + whole.refuted);
+                totals.add_tally(&whole);
+                if let Some(calm) = &context.fault_free_health {
+                    run_injection_batch(EARLY_STOP_BATCH_PREFIX, number, context, Some(calm), &sample, runner)?;
                 }
             }
-            if search_mode.fail_fast && sum.so_far().refuted > 0 {
+            if search_mode.fail_fast && totals.so_far().refuted > 0 {
                 return Ok(false);
             }
             number += 1;
-            runner.report_progress(progress::SINGLE_FAULTS_STAGE, placed + forks.placed, context.injection_count());
+            runner.report_progress(
+                progress::SINGLE_FAULTS_STAGE,
+                placed + forks.enumerated_injections,
+                context.injection_count(),
+            );
         }
-        (alike.left_out, placed) = (left_out + forks.left_out, placed + forks.placed);
+        (equivalence_stats.left_out, placed) =
+            (left_out + forks.skipped_injections, placed + forks.enumerated_injections);
     }
     Ok(true)
 }
@@ -145,7 +154,7 @@ fn run_injections(
     injections: &[ForkInjection<'_>],
     runner: &BatchRunner<'_, '_>,
 ) -> Result<BatchResult, Failed> {
-    let (stop, plan) = (runner.stop_flag(), context.plan);
+    let (stop, plan) = (runner.stop_flag(), context.scenario);
     let one = |(fork, placed): &ForkInjection<'_>| -> RunResult {
         if stop.load(Ordering::Relaxed) {
             return Err(Failed::Stopped);

@@ -18,19 +18,20 @@ use crate::prove::stored::batch::{BatchRunner, Failed, aggregate_runs, none_if_t
 use crate::prove::stored::tally::{BatchResult, Sum, Tally};
 
 /// The prefix of the names of the batches that measure when the upgrade is vulnerable to a fault.
-pub(crate) const WINDOW_BATCH_PREFIX: &str = "windows/";
+pub(crate) const VULNERABLE_WINDOW_BATCH_PREFIX: &str = "windows/";
 /// The number of simulation runs whose results are stored together.
 const RUNS_PER_BATCH: u64 = 256;
 /// The fewest runs for each fault kind and target class, whatever the budget.
 const MIN_RUNS_PER_STRATUM: u64 = 24;
 /// The most violations whose vulnerable period is found by a direct search, because no randomly timed fault caused
 /// them.
-const MAX_EDGE_SEARCHES: usize = 12;
+const MAX_WINDOW_EDGE_SEARCHES: usize = 12;
 /// The distances from a known violation at which a search looks for the edge of the period in which a fault causes it,
 /// in milliseconds.
-const EDGE_SEARCH_STEPS_MS: [u64; 6] = [250, 1_000, 4_000, 16_000, 64_000, 256_000];
-/// Bisections of each edge of a vulnerable period, which locate the edge to an eighth of the last step.
-const BISECTIONS: u32 = 3;
+const WINDOW_EDGE_SEARCH_STEPS_MS: [u64; 6] = [250, 1_000, 4_000, 16_000, 64_000, 256_000];
+/// How many bisection steps refine each edge of a period in which a fault causes a violation. Three steps locate the
+/// edge to an eighth of the last search step.
+const WINDOW_EDGE_BISECTIONS: u32 = 3;
 
 /// A sampling stratum: one fault kind, on either control-plane nodes or all other targets.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -56,72 +57,77 @@ pub(crate) struct StratumSample {
 /// The measured vulnerable windows: the periods of the upgrade in which a single fault causes a violation.
 #[derive(Debug, Default)]
 pub(crate) struct VulnerableWindows {
-    /// Faults were injected between time zero and this.
-    pub(crate) period: Span,
+    /// The length of the period, from time zero, over which the fault injections were spread.
+    pub(crate) injection_period: Span,
     pub(crate) strata: BTreeMap<FaultStratum, StratumSample>,
     /// For each violation that no randomly timed fault caused, the length of one period in which a fault on one target
     /// causes it.
-    pub(crate) searched: BTreeMap<ViolationKey, Span>,
+    pub(crate) searched_durations: BTreeMap<ViolationKey, Span>,
     /// The totals of all runs that measured when the upgrade is vulnerable.
     pub(crate) tally: Tally,
 }
 
 /// The inputs for measuring when the upgrade is vulnerable to a fault.
-pub(crate) struct WindowOptions<'a> {
+pub(crate) struct VulnerableWindowOptions<'a> {
     pub(crate) runner: FaultedRunSimulator<'a>,
     /// Every fault kind on every target.
-    pub(crate) aimed: &'a [Aimed],
+    pub(crate) targeted_faults: &'a [Aimed],
     /// The violations that the proof has found so far.
-    pub(crate) found: &'a Violations,
-    /// When the upgrade ends without faults, with one seed.
-    pub(crate) end: Time,
+    pub(crate) known_violations: &'a Violations,
+    /// The time at which the fault-free upgrade ends, measured on one seed.
+    pub(crate) upgrade_end: Time,
     /// The number of runs to divide among the combinations of fault kind and target class.
-    pub(crate) budget: u64,
+    pub(crate) total_runs: u64,
     /// The most runs for each combination of fault kind and target class.
-    pub(crate) runs_max: u64,
+    pub(crate) max_runs_per_stratum: u64,
 }
 
 /// Measures the periods in which a fault causes a violation, for as many violations as the time budget allows.
 pub(crate) fn measure_vulnerable_windows(
-    options: &WindowOptions<'_>,
+    options: &VulnerableWindowOptions<'_>,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<VulnerableWindows, Failed> {
-    // Other seeds take up to an estimated tenth longer. A fault after the end of the upgrade causes no violation.
-    let mut windows =
-        VulnerableWindows { period: options.end.since(Time::ZERO) * 11 / 10, ..VulnerableWindows::default() };
+    // Extend the injection period by 10%, because upgrades on other seeds take up to that much longer (an estimate). A
+    // fault after the end of the upgrade causes no violation.
+    let mut windows = VulnerableWindows {
+        injection_period: options.upgrade_end.since(Time::ZERO) * 11 / 10,
+        ..VulnerableWindows::default()
+    };
     let mut sum = Sum::default();
-    none_if_timed_out(sample_and_search_windows(&mut windows, &mut sum, options, runner))?;
+    none_if_timed_out(measure_vulnerable_windows_into(&mut windows, &mut sum, options, runner))?;
     Ok(VulnerableWindows { tally: sum.finish(), ..windows })
 }
 
-fn sample_and_search_windows(
+fn measure_vulnerable_windows_into(
     windows: &mut VulnerableWindows,
-    sum: &mut Sum,
-    options: &WindowOptions<'_>,
+    totals: &mut Sum,
+    options: &VulnerableWindowOptions<'_>,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<(), Failed> {
-    let singles = options.found.groups.iter().filter(|group| group.key.faults == 1);
+    let singles = options.known_violations.groups.iter().filter(|group| group.key.faults == 1);
     let strata: BTreeSet<FaultStratum> = singles.map(|group| FaultStratum::of_violation(&group.key)).collect();
-    let runs = (options.budget / strata.len().max(1) as u64).max(MIN_RUNS_PER_STRATUM).min(options.runs_max);
+    let runs =
+        (options.total_runs / strata.len().max(1) as u64).max(MIN_RUNS_PER_STRATUM).min(options.max_runs_per_stratum);
     let total = runs * strata.len() as u64;
     for (done, stratum) in (0..).step_by(runs as usize).zip(strata) {
-        let targets = stratum_targets(options.aimed, &stratum);
+        let targets = stratum_targets(options.targeted_faults, &stratum);
         let mut sampled = StratumSample { targets: targets.len() as u64, runs, ..StratumSample::default() };
         let name = format!("{}/{}", stratum.kind, if stratum.control_plane { "control-plane" } else { "other" });
-        let period_ms = windows.period.as_nanos() / 1_000_000;
+        let period_ms = windows.injection_period.as_nanos() / 1_000_000;
         let one = |index: &u64| {
-            let mut draw = Draws::new(index + 1, 1).at(0, Name::new(WINDOW_BATCH_PREFIX).with(Name::new(&name)), 0);
+            let mut draw =
+                Draws::new(index + 1, 1).at(0, Name::new(VULNERABLE_WINDOW_BATCH_PREFIX).with(Name::new(&name)), 0);
             let at = time_from_millis((index * period_ms + draw.below(period_ms.max(1))) / runs);
             let aimed = targets[draw.below(targets.len() as u64) as usize];
             options.runner.run(index + 1, &[(aimed.when(Trigger::At(at)), at)])
         };
         for from in (0..runs).step_by(RUNS_PER_BATCH as usize).filter(|_| !targets.is_empty()) {
-            runner.report_progress(progress::WINDOWS_STAGE, done + from, total);
+            runner.report_progress(progress::VULNERABLE_WINDOWS_STAGE, done + from, total);
             let indices: Vec<u64> = (from..runs.min(from + RUNS_PER_BATCH)).collect();
-            let batch = run_window_batch(&format!("{name}/{from}"), runner, |runner| {
+            let batch = run_vulnerable_window_batch(&format!("{name}/{from}"), runner, |runner| {
                 aggregate_runs(runner.map_parallel(&indices, one))
             })?;
-            sum.add_tally(&batch.tally);
+            totals.add_tally(&batch.tally);
             sampled.violations.add(&batch.violations);
         }
         windows.strata.insert(stratum, sampled);
@@ -130,22 +136,25 @@ fn sample_and_search_windows(
         let sampled = windows.strata.get(&FaultStratum::of_violation(&group.key));
         group.key.faults != 1 || sampled.is_some_and(|sampled| sampled.violations.group(&group.key).is_some())
     };
-    let missed =
-        group_by_failure_mechanism(options.found).into_iter().filter(|(_, groups)| !groups.iter().any(was_hit));
+    let missed = group_by_failure_mechanism(options.known_violations)
+        .into_iter()
+        .filter(|(_, groups)| !groups.iter().any(was_hit));
     let missed: Vec<&ViolationGroup> =
-        missed.filter_map(|(_, groups)| groups.first().copied()).take(MAX_EDGE_SEARCHES).collect();
+        missed.filter_map(|(_, groups)| groups.first().copied()).take(MAX_WINDOW_EDGE_SEARCHES).collect();
     for (number, group) in missed.into_iter().enumerate() {
-        let batch = run_window_batch(&format!("search/{number}"), runner, |_| search_window_edges(options, group))?;
-        sum.add_tally(&batch.tally);
+        let batch = run_vulnerable_window_batch(&format!("search/{number}"), runner, |_| {
+            search_vulnerable_window_edges(options, group)
+        })?;
+        totals.add_tally(&batch.tally);
         let [first, last] = batch.violations.group(&group.key).map_or([group.worst.at_ns; 2], |found| found.between_ns);
         let length = last.max(group.worst.at_ns) - first.min(group.worst.at_ns);
         // Injection times are whole milliseconds, so that is the shortest measurable vulnerable period.
-        windows.searched.insert(group.key.clone(), Span::nanos(length).max(Span::millis(1)));
+        windows.searched_durations.insert(group.key.clone(), Span::nanos(length).max(Span::millis(1)));
     }
     Ok(())
 }
 
-fn run_window_batch(
+fn run_vulnerable_window_batch(
     name: &str,
     runner: &mut BatchRunner<'_, '_>,
     run: impl FnOnce(&BatchRunner<'_, '_>) -> Result<BatchResult, Failed>,
@@ -153,7 +162,7 @@ fn run_window_batch(
     if runner.poll_is_out_of_time() {
         Err(Failed::Over)
     } else {
-        runner.run_or_load_batch(&format!("{WINDOW_BATCH_PREFIX}{name}"), 0, run)
+        runner.run_or_load_batch(&format!("{VULNERABLE_WINDOW_BATCH_PREFIX}{name}"), 0, run)
     }
 }
 
@@ -166,12 +175,15 @@ fn stratum_targets(targeted_faults: &[Aimed], stratum: &FaultStratum) -> Vec<Aim
 }
 
 /// Moves the fault of the group's worst run earlier and later until the violation disappears.
-fn search_window_edges(options: &WindowOptions<'_>, group: &ViolationGroup) -> Result<BatchResult, Failed> {
+fn search_vulnerable_window_edges(
+    options: &VulnerableWindowOptions<'_>,
+    group: &ViolationGroup,
+) -> Result<BatchResult, Failed> {
     let (example, spec, mut sum) = (&group.worst, &options.runner.plan.spec, Sum::default());
     let label = example.faults.iter().flatten().find(|(key, _)| key == "target").map(|(_, it)| it.trim_matches('"'));
     let is_target = |aimed: &Aimed| aimed.target.label(spec) == label.unwrap_or_default();
     let Some(aimed) =
-        stratum_targets(options.aimed, &FaultStratum::of_violation(&group.key)).into_iter().find(is_target)
+        stratum_targets(options.targeted_faults, &FaultStratum::of_violation(&group.key)).into_iter().find(is_target)
     else {
         return Ok(sum.into_batch());
     };
@@ -185,7 +197,7 @@ fn search_window_edges(options: &WindowOptions<'_>, group: &ViolationGroup) -> R
             Ok::<bool, Failed>(violates)
         };
         let (mut inside, mut outside) = (0, None);
-        for step in EDGE_SEARCH_STEPS_MS {
+        for step in WINDOW_EDGE_SEARCH_STEPS_MS {
             if !violates(step)? {
                 outside = Some(step);
                 break;
@@ -193,7 +205,7 @@ fn search_window_edges(options: &WindowOptions<'_>, group: &ViolationGroup) -> R
             inside = step;
         }
         let Some(mut outside) = outside else { continue };
-        for _ in 0..BISECTIONS {
+        for _ in 0..WINDOW_EDGE_BISECTIONS {
             let middle = u64::midpoint(inside, outside);
             *(if violates(middle)? { &mut inside } else { &mut outside }) = middle;
         }

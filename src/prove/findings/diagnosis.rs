@@ -1,8 +1,8 @@
 //! Works out, from the evidence of one run, which workloads have a problem and why.
 
 use super::operators;
-use super::runbook::RunbookBlame;
-use crate::base::{ColdSort, Span};
+use super::runbook::ResponsibleRunbookLine;
+use crate::base::{DynSort, Span};
 use crate::observe::harm::FailureSymptom;
 use crate::observe::laws;
 use crate::prove::remedies::{Cause, ScenarioIndex};
@@ -18,7 +18,7 @@ use crate::world::spec::{Keeper, OnSigterm, RolloutKind, Spread};
 /// The name of the invariant that no deletion violates a PodDisruptionBudget.
 pub(super) const PDB_INVARIANT: &str = "budget";
 /// The name of the invariant that components comply with the version skew policy.
-const VERSION_SKEW: &str = "version-skew";
+const VERSION_SKEW_INVARIANT: &str = "version-skew";
 
 /// The workload, or the cluster-wide invariant, that a problem concerns.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -48,15 +48,15 @@ pub(crate) struct Problem {
     /// The workload's evidence from the run. Empty for a cluster-wide problem.
     pub(crate) evidence: WorkloadEvidence,
     /// The violation behind a problem of the cluster.
-    pub(crate) reason: Option<Reason>,
-    /// The part that a runbook has in the problem, if the strategy is one.
-    pub(crate) runbook: Option<RunbookBlame>,
+    pub(crate) cluster_violation: Option<Reason>,
+    /// The runbook command that led to the problem, if the upgrade strategy is a runbook.
+    pub(crate) runbook: Option<ResponsibleRunbookLine>,
 }
 
 impl Problem {
     fn for_workload(app: AppId, severity: Severity, causes: Vec<Cause>, evidence: &WorkloadEvidence) -> Problem {
         let (subject, evidence) = (ProblemSubject::Workload(app), evidence.clone());
-        Problem { subject, severity, causes, accepted: false, evidence, reason: None, runbook: None }
+        Problem { subject, severity, causes, accepted: false, evidence, cluster_violation: None, runbook: None }
     }
 
     /// Whether the problem is only that DNS queries are delayed, which the scenario's clients tolerate.
@@ -64,7 +64,7 @@ impl Problem {
         self.accepted && self.causes == [Cause::StaleDnsConntrack] && self.evidence.symptoms.is_empty()
     }
 
-    /// The workload, if it blocks the upgrade. [`Scenario::unblocked`](crate::scenario::Scenario) can simulate past it.
+    /// The workload that the problem concerns, if it blocks the upgrade.
     pub(crate) fn blocking_workload(&self) -> Option<AppId> {
         self.subject.workload().filter(|_| self.severity == Severity::Blocks)
     }
@@ -82,7 +82,7 @@ pub(crate) fn diagnose(index: &ScenarioIndex<'_>, outcome: &Outcome) -> Vec<Prob
     for (&app, evidence) in &outcome.workloads {
         let blocker = is_stopped.then(|| blocking_cause(index, outcome, app, pdbs_block)).flatten();
         let is_bypassed = evidence.pdb_violation.is_some() && violates(PDB_INVARIANT);
-        let overridden = is_bypassed.then(|| permanent_pdb_block(index, app)).flatten();
+        let overridden = is_bypassed.then(|| permanent_pdb_block_cause(index, app)).flatten();
         explained.extend(blocker.map(|_| laws::COMPLETION).into_iter().chain(is_bypassed.then_some(PDB_INVARIANT)));
         let traffic = traffic_problem(index, app, evidence, &violates);
         if traffic.as_ref().is_some_and(|problem| !problem.accepted) {
@@ -106,7 +106,7 @@ pub(crate) fn diagnose(index: &ScenarioIndex<'_>, outcome: &Outcome) -> Vec<Prob
         }
     }
     for problem in &mut problems {
-        problem.runbook = RunbookBlame::find(problem, &outcome.upgrade);
+        problem.runbook = ResponsibleRunbookLine::find(problem, &outcome.upgrade);
     }
     problems
 }
@@ -118,7 +118,7 @@ fn cluster_problem(index: &ScenarioIndex<'_>, reason: &Reason) -> Problem {
         laws::COMPLETION => (Severity::Blocks, Cause::UpgradeStopped),
         laws::ETCD_QUORUM => (Severity::Outage, Cause::QuorumLost),
         laws::API_PATH => (Severity::Outage, Cause::ApiDown),
-        VERSION_SKEW => (Severity::Violation, Cause::VersionSkew),
+        VERSION_SKEW_INVARIANT => (Severity::Violation, Cause::VersionSkew),
         _ => (Severity::Violation, Cause::OtherInvariant),
     };
     Problem {
@@ -127,7 +127,7 @@ fn cluster_problem(index: &ScenarioIndex<'_>, reason: &Reason) -> Problem {
         causes: vec![cause],
         accepted: false,
         evidence: WorkloadEvidence::default(),
-        reason: Some(reason.clone()),
+        cluster_violation: Some(reason.clone()),
         runbook: None,
     }
 }
@@ -135,10 +135,10 @@ fn cluster_problem(index: &ScenarioIndex<'_>, reason: &Reason) -> Problem {
 /// How a workload blocks an upgrade that has stopped, or would block it once the drains reach its nodes.
 fn blocking_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId, pdbs_block: bool) -> Option<Cause> {
     let (spec, at_stop) = (index.app(app), &outcome.workloads.get(&app)?.at_stop);
-    if at_stop.rejects_writes {
+    if at_stop.webhook_rejects_writes {
         return Some(Cause::WebhookDown);
     }
-    if at_stop.denies_evictions {
+    if at_stop.webhook_denies_evictions {
         return Some(Cause::EvictionDenied);
     }
     if index.has_operator_pdb(app)
@@ -147,27 +147,29 @@ fn blocking_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId, pdbs
     {
         return Some(cause);
     }
-    let is_denied = outcome.workloads.values().any(|evidence| evidence.at_stop.denies_evictions);
-    if is_denied && index.plan.layout.operators.eviction_hooks.iter().any(|hook| hook.of.contains(&app)) {
+    let is_denied = outcome.workloads.values().any(|evidence| evidence.at_stop.webhook_denies_evictions);
+    if is_denied && index.plan.layout.operators.eviction_hooks.iter().any(|hook| hook.workloads.contains(&app)) {
         return None;
     }
     if spec.is_daemon() || !(at_stop.awaits_drain || at_stop.is_held_by_pdb) {
         return None;
     }
-    let pods = index.plan.layout.workload(app);
+    let pods = index.plan.layout.workload_layout(app);
     let drain = typed_drain(&index.plan.strategy.values).or_else(|| outcome.upgrade.runbook_stop.as_ref()?.drain);
     let drain = drain.filter(|_| outcome.upgrade.result == UpgradeResult::Failed);
     let peers = || index.pdbs(app).iter().flat_map(|budget| &budget.apps).filter_map(|app| outcome.workloads.get(app));
     let waiting = || match () {
-        () if peers().any(|peer| peer.pending.is_some()) && spec.spread == Spread::Together => Cause::SameNode,
-        () if peers().any(|peer| peer.pending.is_some()) => Cause::PdbAwaitsPending,
+        () if peers().any(|peer| peer.pending_reason.is_some()) && spec.spread == Spread::Together => {
+            Cause::AllPodsOnOneNode
+        }
+        () if peers().any(|peer| peer.pending_reason.is_some()) => Cause::PdbAwaitsPending,
         () if peers().any(|peer| peer.at_stop.has_unready_pod) => Cause::PdbAwaitsReady,
         () => Cause::DrainTimeout,
     };
     let is_annotated = pods.do_not_disrupt.is_some() || pods.safe_to_evict == Some(false);
     [
         drain.as_ref().filter(|drain| spec.keeper == Keeper::Nobody && !drain.force).map(|_| Cause::BarePod),
-        permanent_pdb_block(index, app).filter(|_| pdbs_block),
+        permanent_pdb_block_cause(index, app).filter(|_| pdbs_block),
         drain.as_ref().filter(|drain| spec.local_data && !drain.delete_emptydir_data).map(|_| Cause::EmptyDir),
         (at_stop.tool_awaits_annotation && is_annotated).then_some(Cause::DoNotDisrupt),
         at_stop.is_held_by_pdb.then(waiting),
@@ -178,11 +180,11 @@ fn blocking_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId, pdbs
 }
 
 /// How PodDisruptionBudgets block every eviction of a workload's pods, however healthy they are.
-fn permanent_pdb_block(index: &ScenarioIndex<'_>, app: AppId) -> Option<Cause> {
+fn permanent_pdb_block_cause(index: &ScenarioIndex<'_>, app: AppId) -> Option<Cause> {
     match *index.pdbs(app) {
         [] => None,
         [_] if index.plan.layout.operators.deletes_pods_on_eviction(app) => None,
-        [budget] => (index.plan.spec.evictions_allowed(budget) == 0).then_some(Cause::PdbAllowsNone),
+        [budget] => (index.plan.spec.evictions_allowed(budget) == 0).then_some(Cause::PdbAllowsNoEviction),
         [_, _, ..] => Some(Cause::PdbOverlap),
     }
 }
@@ -194,21 +196,23 @@ fn traffic_problem(
     evidence: &WorkloadEvidence,
     violates: &dyn Fn(&str) -> bool,
 ) -> Option<Problem> {
-    let severity = evidence.unavailable.map(|_| Severity::Outage).or(evidence.quorum_loss.map(|_| Severity::Outage));
+    let severity =
+        evidence.ready_pods_if_unavailable.map(|_| Severity::Outage).or(evidence.quorum_loss.map(|_| Severity::Outage));
     let severity = severity.or(evidence.request_failure_severity())?;
     let breaks_quorum = evidence.quorum_loss.is_some() && violates(laws::APP_QUORUM);
     let accepted = index.plan.accepts_finding(app, severity)
         || !breaks_quorum && evidence.is_harm_accepted(index.plan, app, severity);
     let counts = breaks_quorum
-        || evidence.lost > 0 && violates(laws::NO_LOSS)
-        || evidence.at_risk > Span::ZERO && violates(laws::NO_EXPOSURE)
-        || evidence.unavailable.is_some() && violates(laws::AVAILABILITY);
+        || evidence.lost_requests > 0 && violates(laws::NO_LOSS)
+        || evidence.time_at_risk > Span::ZERO && violates(laws::NO_EXPOSURE)
+        || evidence.ready_pods_if_unavailable.is_some() && violates(laws::AVAILABILITY);
     let mut causes: Vec<Cause> =
-        evidence.unavailable.map(|_| unavailability_cause(index, app, evidence)).into_iter().collect();
+        evidence.ready_pods_if_unavailable.map(|_| unavailability_cause(index, app, evidence)).into_iter().collect();
     causes.extend(operators::quorum_loss_cause(index, app, evidence));
     let mut symptoms: Vec<FailureSymptom> = evidence.symptoms.iter().map(|(symptom, _)| *symptom).collect();
     // Put missing endpoints first, because the other symptoms of an outage usually cover only its first seconds.
-    symptoms.cold_sort_by_key(|symptom| !matches!(symptom, FailureSymptom::NoEndpoints | FailureSymptom::NoTargets));
+    symptoms
+        .dyn_sort_by_key(|symptom| !matches!(symptom, FailureSymptom::NoEndpoints | FailureSymptom::NoHealthyTargets));
     for cause in symptoms.into_iter().map(|symptom| cause_of_symptom(index, app, evidence, symptom)) {
         if !causes.contains(&cause) {
             causes.push(cause);
@@ -220,7 +224,7 @@ fn traffic_problem(
 /// Why a workload is still unavailable after the upgrade.
 fn unavailability_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &WorkloadEvidence) -> Cause {
     let spec = index.app(app);
-    match evidence.pending {
+    match evidence.pending_reason {
         _ if spec.keeper == Keeper::Nobody => Cause::NotRecreated,
         Some(_) if spec.volume.is_some_and(|volume| volume.on_node) => Cause::LocalVolume,
         Some(_) => Cause::Unschedulable,
@@ -238,34 +242,43 @@ fn cause_of_symptom(
     if let Some(cause) = operators::request_failure_cause(index, app, evidence, symptom) {
         return cause;
     }
-    let lacks_pods = symptom == FailureSymptom::NoTargets && evidence.downtime.is_some();
+    let lacks_pods = symptom == FailureSymptom::NoHealthyTargets && evidence.downtime.is_some();
     if let Some(cause) = index.network_cause(app, symptom).filter(|_| !lacks_pods) {
         return cause;
     }
     let fills_grace = !spec.pre_stop.is_zero() && spec.pre_stop >= spec.grace;
     match symptom {
         FailureSymptom::NoEndpoints => no_endpoints_cause(index, app, evidence),
-        FailureSymptom::NoTargets if evidence.downtime.is_some() => no_endpoints_cause(index, app, evidence),
-        FailureSymptom::NoTargets => Cause::NoTargets,
-        FailureSymptom::Failed | FailureSymptom::Stopped | FailureSymptom::Cut | FailureSymptom::InTransit
+        FailureSymptom::NoHealthyTargets if evidence.downtime.is_some() => no_endpoints_cause(index, app, evidence),
+        FailureSymptom::NoHealthyTargets => Cause::NoLoadBalancerTargets,
+        FailureSymptom::PodFailed
+        | FailureSymptom::DeletedPodStopped
+        | FailureSymptom::ConnectionsClosed
+        | FailureSymptom::NodeOrLoadBalancer
             if spec.is_daemon() =>
         {
             Cause::DaemonSetPod
         }
-        FailureSymptom::Failed => Cause::NotEvicted,
-        FailureSymptom::Stopped | FailureSymptom::Cut if spec.sidecar_goes_first => Cause::SidecarFirst,
-        FailureSymptom::Stopped | FailureSymptom::Cut if fills_grace => Cause::HookFillsGrace,
-        FailureSymptom::Cut if spec.on_sigterm == OnSigterm::Ignore => Cause::IgnoresSigterm,
-        FailureSymptom::Stopped | FailureSymptom::Cut if spec.pre_stop.is_zero() => Cause::NoPreStop,
-        FailureSymptom::Stopped => Cause::ShortPreStop,
-        FailureSymptom::Cut => Cause::CutConnections,
-        FailureSymptom::Starting if spec.readiness.is_none() => Cause::NoReadiness,
-        FailureSymptom::Starting => Cause::EarlyReadiness,
-        FailureSymptom::InTransit => Cause::NodeInPath,
+        FailureSymptom::PodFailed => Cause::NotEvicted,
+        FailureSymptom::DeletedPodStopped | FailureSymptom::ConnectionsClosed if spec.sidecar_goes_first => {
+            Cause::SidecarStopsFirst
+        }
+        FailureSymptom::DeletedPodStopped | FailureSymptom::ConnectionsClosed if fills_grace => {
+            Cause::PreStopUsesUpGracePeriod
+        }
+        FailureSymptom::ConnectionsClosed if spec.on_sigterm == OnSigterm::Ignore => Cause::IgnoresSigterm,
+        FailureSymptom::DeletedPodStopped | FailureSymptom::ConnectionsClosed if spec.pre_stop.is_zero() => {
+            Cause::NoPreStop
+        }
+        FailureSymptom::DeletedPodStopped => Cause::ShortPreStop,
+        FailureSymptom::ConnectionsClosed => Cause::CutConnections,
+        FailureSymptom::PodNotListening if spec.readiness.is_none() => Cause::NoReadinessProbe,
+        FailureSymptom::PodNotListening => Cause::EarlyReadiness,
+        FailureSymptom::NodeOrLoadBalancer => Cause::TransitNodeDown,
         FailureSymptom::Overload => Cause::Overload,
-        FailureSymptom::Dns => Cause::Dns,
+        FailureSymptom::Dns => Cause::DnsResolutionFailure,
         FailureSymptom::StaleDnsConntrack => Cause::StaleDnsConntrack,
-        FailureSymptom::CachedAddresses => Cause::CachedAddresses,
+        FailureSymptom::StaleDnsCache => Cause::CachedAddresses,
         FailureSymptom::ServerError => Cause::BadVersion,
     }
 }
@@ -273,14 +286,14 @@ fn cause_of_symptom(
 fn no_endpoints_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &WorkloadEvidence) -> Cause {
     let spec = index.app(app);
     let was_deleted =
-        evidence.downtime.as_ref().is_some_and(|down| matches!(down.began.fact, Fact::PodDeleting { .. }));
+        evidence.downtime.as_ref().is_some_and(|down| matches!(down.start_event.fact, Fact::PodDeleting { .. }));
     match () {
         () if spec.keeper == Keeper::Nobody => Cause::NotRecreated,
         () if spec.replicas <= 1 => Cause::SingleReplica,
         () if spec.is_daemon() => Cause::DaemonSetPod,
         () if spec.rollout.kind == RolloutKind::Recreate && spec.restart_at.is_some() => Cause::Recreate,
         () if evidence.pdb_violation.is_some() => Cause::PdbBypassed,
-        () if spec.spread == Spread::Together => Cause::SameNode,
+        () if spec.spread == Spread::Together => Cause::AllPodsOnOneNode,
         () if !index.pdb_protects_a_pod(app) && was_deleted => Cause::NoPdb,
         () => Cause::NotEvicted,
     }

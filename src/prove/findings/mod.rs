@@ -15,7 +15,7 @@ pub(super) use diagnosis::{Problem, ProblemSubject, diagnose};
 pub(super) use wording::describe_problem;
 
 use super::remedies::{Cause, ScenarioIndex};
-use crate::base::ColdSort;
+use crate::base::DynSort;
 use crate::scenario::{Scenario, Severity};
 use crate::sim::evidence::WorkloadEvidence;
 use crate::sim::findings::Finding;
@@ -25,7 +25,7 @@ use crate::world::ids::AppId;
 
 /// The most additional runs of a blocked upgrade. Each run removes all drain blockers found so far. The first run finds
 /// every blocker that the manifests show, so further runs are for blockers that depend on where pods land.
-const UNBLOCKED_RUNS_MAX: usize = 4;
+const MAX_RERUNS_WITHOUT_DRAIN_BLOCKERS: usize = 4;
 
 /// Adds the findings and the safe workloads to a finished run of `simulated`. `original_scenario` is the scenario as it
 /// was read, which knows where its workloads are defined.
@@ -37,14 +37,14 @@ pub(super) fn add_findings(
 ) -> Result<(), InternalError> {
     let index = ScenarioIndex::new(simulated);
     let mut report =
-        FindingCollector { index: &index, given: original_scenario, findings: Vec::new(), subjects: BTreeSet::new() };
+        FindingCollector { index: &index, original_scenario, findings: Vec::new(), subjects: BTreeSet::new() };
     let mut problems = diagnose(&index, &finished.outcome);
     problems.extend(accepted_drain_blockers(simulated));
     let mut blockers: BTreeSet<AppId> = unaccepted_drain_blockers(&problems).collect();
     report.add_problems(&problems, finished, false);
     report.add_delayed_queries(finished);
     let mut safe = report.unharmed_workloads(finished);
-    for _ in 0..UNBLOCKED_RUNS_MAX {
+    for _ in 0..MAX_RERUNS_WITHOUT_DRAIN_BLOCKERS {
         if safe.is_some() || unaccepted_drain_blockers(&problems).next().is_none() {
             break;
         }
@@ -52,7 +52,7 @@ pub(super) fn add_findings(
         let again = match sim::run(&unblocked, finished.outcome.seed, Watch { progress: None, ..watch }) {
             Ok(again) => again,
             Err(stopped @ InternalError::Stopped { .. }) => return Err(stopped),
-            // The user did not write this scenario, so its failure must not discard the user's result.
+            // The rerun uses a generated scenario, so its failure must not discard the result of the user's scenario.
             Err(InternalError::NeverHealthy(_) | InternalError::Broken { .. }) => break,
         };
         problems = diagnose(&ScenarioIndex::new(&unblocked), &again.outcome);
@@ -64,7 +64,7 @@ pub(super) fn add_findings(
     finished.outcome.safe_workloads =
         safe.into_iter().flatten().map(|app| simulated.workload_object_name(app).clone()).collect();
     finished.outcome.findings = report.findings;
-    finished.outcome.findings.cold_sort_by_key(sort_key);
+    finished.outcome.findings.dyn_sort_by_key(sort_key);
     Ok(())
 }
 
@@ -85,7 +85,7 @@ fn accepted_drain_blockers(plan: &Scenario) -> impl Iterator<Item = Problem> {
         causes: vec![Cause::ManualEviction],
         accepted: true,
         evidence: WorkloadEvidence::default(),
-        reason: None,
+        cluster_violation: None,
         runbook: None,
     })
 }
@@ -93,7 +93,7 @@ fn accepted_drain_blockers(plan: &Scenario) -> impl Iterator<Item = Problem> {
 /// Collects the findings of a run and of the additional runs in which its drain blockers are removed.
 struct FindingCollector<'a> {
     index: &'a ScenarioIndex<'a>,
-    given: &'a Scenario,
+    original_scenario: &'a Scenario,
     findings: Vec<Finding>,
     subjects: BTreeSet<ProblemSubject>,
 }
@@ -102,8 +102,10 @@ impl FindingCollector<'_> {
     fn add_problems(&mut self, problems: &[Problem], run: &Finished, after_unblocking: bool) {
         for problem in problems {
             let found = describe_problem(self.index, problem, run.trace.as_ref());
-            let location =
-                found.location.clone().or_else(|| self.given.workload_source_location(problem.subject.workload()?));
+            let location = found
+                .location
+                .clone()
+                .or_else(|| self.original_scenario.workload_source_location(problem.subject.workload()?));
             let at_s = found.at_s.filter(|_| !after_unblocking);
             self.findings.push(Finding { location, at_s, after_unblocking, ..found });
             self.subjects.insert(problem.subject.clone());
@@ -122,12 +124,16 @@ impl FindingCollector<'_> {
                 severity: Severity::Errors,
                 causes: vec![Cause::StaleDnsConntrack],
                 accepted: true,
-                evidence: WorkloadEvidence { at_risk: evidence.delayed_queries.total, ..WorkloadEvidence::default() },
-                reason: None,
+                evidence: WorkloadEvidence {
+                    time_at_risk: evidence.delayed_queries.total,
+                    ..WorkloadEvidence::default()
+                },
+                cluster_violation: None,
                 runbook: None,
             }));
         }
-        // A worse problem of the same workload may yet appear once the drain blockers are removed.
+        // Do not mark these workloads as reported: a rerun without the drain blockers may show a worse problem for
+        // them.
         let subjects = self.subjects.clone();
         self.add_problems(&problems, run, false);
         self.subjects = subjects;

@@ -23,7 +23,7 @@ pub(in crate::prove) fn permanent_drain_block_cause(
         _ if !index.pdbs(application.app).is_empty() => Some(Cause::PdbOverlap),
         OperatorPdb::ByRole => (members == 1 || members > 1 && !hands_over).then_some(Cause::OperatorPdbLeader),
         OperatorPdb::PerNode(LastCopyPolicy::Block) => {
-            (application.copy_count(&index.plan.spec) == 1).then_some(Cause::LastCopy)
+            (application.copy_count(&index.plan.spec) == 1).then_some(Cause::LastVolumeCopy)
         }
         OperatorPdb::PerNode(LastCopyPolicy::Move | LastCopyPolicy::MoveAll | LastCopyPolicy::Allow)
         | OperatorPdb::UntilInSync => None,
@@ -36,12 +36,13 @@ pub(super) fn blocking_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: 
     let waiting = || {
         let mut peers = application.workloads().filter_map(|app| outcome.workloads.get(&app));
         match application.pdb {
-            OperatorPdb::PerNode(_) => Cause::LastCopy,
-            _ if peers.any(|peer| peer.pending.is_some()) => Cause::PdbAwaitsPending,
+            OperatorPdb::PerNode(_) => Cause::LastVolumeCopy,
+            _ if peers.any(|peer| peer.pending_reason.is_some()) => Cause::PdbAwaitsPending,
             OperatorPdb::None | OperatorPdb::ByRole | OperatorPdb::UntilInSync => Cause::OperatorPdbWaits,
         }
     };
-    // A node's storage pod also waits for the pods that mount its volumes. If one of those is held, it is the cause.
+    // A node's storage pod also waits for the pods that mount its volumes. If a PDB blocks the eviction of such a pod,
+    // blame that pod's workload instead.
     let mut users = application.node_storage.iter().flat_map(|storage| &storage.used_by);
     let is_behind_user = users.any(|user| outcome.workloads.get(user).is_some_and(|it| it.at_stop.is_held_by_pdb));
     let permanent =
@@ -50,34 +51,36 @@ pub(super) fn blocking_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: 
 }
 
 /// Why drains can break an application's quorum, going by its configuration alone.
-pub(in crate::prove) fn quorum_weakness(index: &ScenarioIndex<'_>, application: &ReplicatedApp) -> Option<Cause> {
+pub(in crate::prove) fn quorum_weakness_cause(index: &ScenarioIndex<'_>, application: &ReplicatedApp) -> Option<Cause> {
     let spec = &index.plan.spec;
     let tolerance = application.tolerated_failures(spec)?;
     let evictable = |app: AppId| index.pdbs(app).iter().map(|pdb| spec.evictions_allowed(pdb)).min();
     let is_unprotected = |app: AppId| evictable(app).unwrap_or(index.app(app).replicas) > tolerance;
     let is_ready_early = |app: &AppId| {
         index.app(*app).readiness.map_or(Span::ZERO, |probe| probe.initial_delay + probe.period)
-            < worst_case_time(&application.catch_up)
+            < worst_case_time(&application.catch_up_time)
     };
     match application.pdb {
         _ if tolerance == 0 => Some(Cause::QuorumTooSmall),
         OperatorPdb::ByRole | OperatorPdb::PerNode(_) | OperatorPdb::UntilInSync => None,
-        OperatorPdb::None if application.waits_to_stop => None,
+        OperatorPdb::None if application.delays_shutdown_until_safe => None,
         OperatorPdb::None if application.workloads().any(is_unprotected) => Some(Cause::QuorumUnprotected),
         OperatorPdb::None if index.plan.layout.operators.deletes_pods_on_eviction(application.app) => None,
         OperatorPdb::None => application.members.iter().any(is_ready_early).then_some(Cause::ReadyBeforeInSync),
     }
 }
 
-/// Why the application that `app` stands for lost its quorum, if it did.
+/// Why the replicated application whose main workload is `app` lost its quorum, if it did.
 pub(super) fn quorum_loss_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &WorkloadEvidence) -> Option<Cause> {
     let (application, (state, _)) = (index.replicated_application(app)?, evidence.quorum_loss?);
     let has_one_copy = application.node_storage.is_some() && application.copy_count(&index.plan.spec) == 1;
-    Some(match quorum_weakness(index, application) {
+    Some(match quorum_weakness_cause(index, application) {
         _ if has_one_copy => Cause::QuorumTooSmall,
         Some(cause @ (Cause::QuorumTooSmall | Cause::QuorumUnprotected)) => cause,
         Some(_) | None if evidence.pdb_violation.is_some() => Cause::PdbBypassed,
-        Some(_) | None if state.lagging > 0 && application.pdb != OperatorPdb::UntilInSync => Cause::ReadyBeforeInSync,
+        Some(_) | None if state.members_lagging > 0 && application.pdb != OperatorPdb::UntilInSync => {
+            Cause::ReadyBeforeInSync
+        }
         Some(_) | None => Cause::NotEvicted,
     })
 }
@@ -99,17 +102,20 @@ pub(super) fn request_failure_cause(
         }
         FailureSymptom::ServerError => quorum_loss_cause(index, app, evidence)
             .or(leader_change)
-            .or_else(|| quorum_weakness(index, application))
+            .or_else(|| quorum_weakness_cause(index, application))
             .or(Some(Cause::NotEvicted)),
-        FailureSymptom::NoEndpoints | FailureSymptom::NoTargets | FailureSymptom::Stopped | FailureSymptom::Cut => {
+        FailureSymptom::NoEndpoints
+        | FailureSymptom::NoHealthyTargets
+        | FailureSymptom::DeletedPodStopped
+        | FailureSymptom::ConnectionsClosed => {
             leader_change.filter(|_| application.service_role() == ServiceRole::Leader && evidence.downtime.is_none())
         }
-        FailureSymptom::Starting
-        | FailureSymptom::Failed
-        | FailureSymptom::InTransit
+        FailureSymptom::PodNotListening
+        | FailureSymptom::PodFailed
+        | FailureSymptom::NodeOrLoadBalancer
         | FailureSymptom::Overload
         | FailureSymptom::StaleDnsConntrack
-        | FailureSymptom::CachedAddresses
+        | FailureSymptom::StaleDnsCache
         | FailureSymptom::Dns => None,
     }
 }
@@ -119,7 +125,8 @@ pub(super) fn operator_problem_evidence(index: &ScenarioIndex<'_>, app: AppId, p
     let cause = *problem.causes.first()?;
     if cause == Cause::EvictionDenied {
         let hooks = index.plan.layout.operators.eviction_hooks.iter();
-        let own = hooks.filter(|hook| index.plan.spec.webhooks[hook.webhook].app == app).flat_map(|hook| &hook.of);
+        let own =
+            hooks.filter(|hook| index.plan.spec.webhooks[hook.webhook].app == app).flat_map(|hook| &hook.workloads);
         let names: Vec<String> = own.map(|app| index.plan.workload_object_name(*app).qualified()).collect();
         return Some(format!(
             "It denies evictions of {}.",
@@ -132,14 +139,19 @@ pub(super) fn operator_problem_evidence(index: &ScenarioIndex<'_>, app: AppId, p
     }
     let (state, _) = problem.evidence.quorum_loss.filter(|_| problem.severity == Severity::Outage)?;
     let lagging = (cause == Cause::ReadyBeforeInSync).then(|| {
-        let time = length(worst_case_time(&application.catch_up).as_secs_f64());
+        let time = length(worst_case_time(&application.catch_up_time).as_secs_f64());
         format!(
             " {} Ready but not in sync; catching up takes up to {time}.",
-            match state.lagging {
+            match state.members_lagging {
                 1 => "1 pod was".to_owned(),
                 count => format!("{} were", counted(count.into(), "pod")),
             }
         )
     });
-    Some(format!("The quorum needs {} and had {}.{}", state.needed, state.up, lagging.unwrap_or_default()))
+    Some(format!(
+        "The quorum needs {} and had {}.{}",
+        state.members_needed,
+        state.members_up,
+        lagging.unwrap_or_default()
+    ))
 }

@@ -9,7 +9,7 @@ use crate::sim::runbook::RunbookLine;
 
 /// The runbook command that led to a problem.
 #[derive(Clone, Debug)]
-pub(crate) struct RunbookBlame {
+pub(crate) struct ResponsibleRunbookLine {
     pub(crate) line: RunbookLine,
     /// Whether the runbook is what needs fixing, as opposed to a workload that the command only disturbed.
     pub(super) is_cause: bool,
@@ -17,17 +17,17 @@ pub(crate) struct RunbookBlame {
     pub(crate) fix: Option<String>,
 }
 
-impl RunbookBlame {
+impl ResponsibleRunbookLine {
     /// Finds the command behind a problem. `None` if the strategy is not a runbook, or no command came before it.
-    pub(super) fn find(problem: &Problem, upgrade: &Upgrade) -> Option<RunbookBlame> {
+    pub(super) fn find(problem: &Problem, upgrade: &Upgrade) -> Option<ResponsibleRunbookLine> {
         let cause = *problem.causes.first()?;
         let lacks_room = matches!(cause, Cause::PdbAwaitsPending | Cause::Unschedulable);
         if let Some((line, node)) = upgrade.drain_without_uncordon().filter(|_| lacks_room) {
             let fix = format!("run `kubectl uncordon {node}` before the next drain, or add a node");
-            return Some(RunbookBlame { line, is_cause: true, fix: Some(fix) });
+            return Some(ResponsibleRunbookLine { line, is_cause: true, fix: Some(fix) });
         }
         let is_stop = problem.severity == Severity::Blocks && problem.evidence.pdb_violation.is_none();
-        let line = match &problem.reason {
+        let line = match &problem.cluster_violation {
             Some(reason) => upgrade.runbook_line_of_violation(reason),
             None if is_stop => upgrade.blocking_runbook_line(),
             None => upgrade.runbook_line_at(problem_start_event(problem)?.at.secs_f64()),
@@ -42,7 +42,7 @@ impl RunbookBlame {
             }
             _ => None,
         };
-        let is_cause = problem.reason.is_some() || fix.is_some() || cause == Cause::PdbBypassed;
-        Some(RunbookBlame { line, is_cause, fix })
+        let is_cause = problem.cluster_violation.is_some() || fix.is_some() || cause == Cause::PdbBypassed;
+        Some(ResponsibleRunbookLine { line, is_cause, fix })
     }
 }

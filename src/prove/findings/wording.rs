@@ -31,10 +31,10 @@ pub(crate) fn describe_problem(index: &ScenarioIndex<'_>, problem: &Problem, tra
         }
     };
     let cause = problem.causes.first().copied().unwrap_or(Cause::OtherInvariant);
-    let (began, reason) = (problem_start_event(problem), problem.reason.as_ref());
+    let (began, reason) = (problem_start_event(problem), problem.cluster_violation.as_ref());
     let is_about_traffic = matches!(problem.severity, Severity::Outage | Severity::Errors);
-    let seconds = evidence.quorum_loss.map(|(_, lost)| lost).or(downtime(problem).map(|down| down.length));
-    let seconds = seconds.unwrap_or(evidence.at_risk);
+    let seconds = evidence.quorum_loss.map(|(_, lost)| lost).or(downtime_of_outage(problem).map(|down| down.duration));
+    let seconds = seconds.unwrap_or(evidence.time_at_risk);
     let blame = problem.runbook.as_ref();
     Finding {
         id: format!("{}:{subject}", problem.severity.name()),
@@ -56,7 +56,7 @@ pub(crate) fn describe_problem(index: &ScenarioIndex<'_>, problem: &Problem, tra
             .unwrap_or_else(|| index.remedy_for_causes(app, &problem.causes).summary()),
         affects: app.map(|app| affected_workloads(index, app, problem)).unwrap_or_default(),
         seconds: if is_about_traffic { seconds.as_secs_f64() } else { 0.0 },
-        lost: evidence.lost,
+        lost: evidence.lost_requests,
         at_s: began.map(|began| began.at.secs_f64()).or(reason.map(|reason| reason.at_s)),
         chain: match (trace.zip(began), reason) {
             (Some((trace, began)), _) => event_chain(trace, began, problem),
@@ -74,18 +74,22 @@ fn violated_invariant(problem: &Problem) -> &str {
         (ProblemSubject::Cluster(law), _) => law,
         (_, Severity::Blocks) if evidence.pdb_violation.is_none() => laws::COMPLETION,
         (_, Severity::Blocks | Severity::Violation) => PDB_INVARIANT,
-        (_, Severity::Outage | Severity::Errors) if evidence.unavailable.is_some() => laws::AVAILABILITY,
+        (_, Severity::Outage | Severity::Errors) if evidence.ready_pods_if_unavailable.is_some() => laws::AVAILABILITY,
         (_, Severity::Outage | Severity::Errors) if evidence.quorum_loss.is_some() => laws::APP_QUORUM,
-        (_, Severity::Outage | Severity::Errors) if evidence.lost > 0 => laws::NO_LOSS,
+        (_, Severity::Outage | Severity::Errors) if evidence.lost_requests > 0 => laws::NO_LOSS,
         (_, Severity::Outage | Severity::Errors) => laws::NO_EXPOSURE,
     }
 }
 
-/// The period without a Ready pod, if that is what the problem is.
-fn downtime(problem: &Problem) -> Option<&Downtime> {
+/// Returns the period without a Ready pod, if the problem is an outage in which the workload lacked Ready pods or
+/// targets.
+fn downtime_of_outage(problem: &Problem) -> Option<&Downtime> {
     let evidence = &problem.evidence;
-    let lacked_pods = evidence.unavailable.is_some()
-        || evidence.symptoms.iter().any(|it| matches!(it.0, FailureSymptom::NoEndpoints | FailureSymptom::NoTargets));
+    let lacked_pods = evidence.ready_pods_if_unavailable.is_some()
+        || evidence
+            .symptoms
+            .iter()
+            .any(|it| matches!(it.0, FailureSymptom::NoEndpoints | FailureSymptom::NoHealthyTargets));
     evidence.downtime.as_ref().filter(|_| problem.severity == Severity::Outage && lacked_pods)
 }
 
@@ -93,11 +97,11 @@ fn downtime(problem: &Problem) -> Option<&Downtime> {
 pub(super) fn problem_start_event(problem: &Problem) -> Option<Heard> {
     let evidence = &problem.evidence;
     match problem.severity {
-        Severity::Blocks => evidence.at_stop.refusal.or(evidence.pdb_violation),
+        Severity::Blocks => evidence.at_stop.first_refused_eviction.or(evidence.pdb_violation),
         Severity::Outage | Severity::Errors => {
-            let quorum_loss = evidence.quorum_loss.map(|(state, _)| state.heard);
+            let quorum_loss = evidence.quorum_loss.map(|(state, _)| state.trace_event);
             quorum_loss
-                .or(downtime(problem).map(|down| down.began))
+                .or(downtime_of_outage(problem).map(|down| down.start_event))
                 .or(evidence.symptoms.first().map(|(_, first)| *first))
         }
         Severity::Violation => evidence.pdb_violation,
@@ -105,7 +109,7 @@ pub(super) fn problem_start_event(problem: &Problem) -> Option<Heard> {
 }
 
 fn event_chain(trace: &Trace, first_trace_event: Heard, problem: &Problem) -> Vec<String> {
-    let recovery = downtime(problem).into_iter().flat_map(|down| &down.recovery);
+    let recovery = downtime_of_outage(problem).into_iter().flat_map(|down| &down.recovery_stages);
     let mut lines = tell::causal_chain_to(trace, &first_trace_event);
     lines.extend(recovery.map(|(_, step)| tell::describe_record(step, &trace.names)));
     lines
@@ -113,8 +117,8 @@ fn event_chain(trace: &Trace, first_trace_event: Heard, problem: &Problem) -> Ve
 
 fn problem_headline(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) -> String {
     let evidence = &problem.evidence;
-    let at_risk = length(evidence.at_risk.as_secs_f64());
-    match (problem.severity, evidence.unavailable, downtime(problem)) {
+    let at_risk = length(evidence.time_at_risk.as_secs_f64());
+    match (problem.severity, evidence.ready_pods_if_unavailable, downtime_of_outage(problem)) {
         (Severity::Blocks, ..) if problem.causes == [Cause::WebhookDown] => "blocks writes to the API".to_owned(),
         (Severity::Blocks, ..) if evidence.pdb_violation.is_some() => {
             "blocks the drain until its pods are deleted by force".to_owned()
@@ -128,16 +132,16 @@ fn problem_headline(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) ->
         (Severity::Outage, None, _) if evidence.quorum_loss.is_some() => {
             format!("no quorum for {}", length(evidence.quorum_loss.map_or(0.0, |(_, lost)| lost.as_secs_f64())))
         }
-        (Severity::Outage, None, Some(down)) => format!("no ready pod for {}", length(down.length.as_secs_f64())),
+        (Severity::Outage, None, Some(down)) => format!("no ready pod for {}", length(down.duration.as_secs_f64())),
         (Severity::Outage, None, None) => format!("fails requests for {at_risk}"),
-        (Severity::Errors, None, _) if evidence.lost == 0 => format!("can drop requests for {at_risk}"),
+        (Severity::Errors, None, _) if evidence.lost_requests == 0 => format!("can drop requests for {at_risk}"),
         (Severity::Errors, None, _) => format!("drops requests for {at_risk}"),
     }
 }
 
 /// How the addresses of the subnet that stopped the upgrade are used.
 fn subnet_details(index: &ScenarioIndex<'_>, problem: &Problem) -> Option<String> {
-    let subnet = index.plan.layout.full_subnet_named_in(&problem.reason.as_ref()?.message)?;
+    let subnet = index.plan.layout.full_subnet_named_in(&problem.cluster_violation.as_ref()?.message)?;
     let (used, each) = (subnet.addresses_used_at_start(&index.plan.spec), subnet.max_addresses_per_node());
     Some(format!(
         "The existing nodes take {used} of the {} addresses of subnet {}, and another node takes up to {each}.",
@@ -146,12 +150,12 @@ fn subnet_details(index: &ScenarioIndex<'_>, problem: &Problem) -> Option<String
 }
 
 fn problem_details(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) -> Option<String> {
-    let pending = problem.evidence.pending.as_ref().map(|why| format!("A pod is Pending or missing: {why}."));
+    let pending = problem.evidence.pending_reason.as_ref().map(|why| format!("A pod is Pending or missing: {why}."));
     if let Some(details) = super::operators::operator_problem_evidence(index, app, problem) {
         return Some(pending.map_or(details.clone(), |pending| format!("{details} {pending}")));
     }
     match problem.causes.first()? {
-        Cause::PdbAllowsNone => index.pdbs(app).first().map(|budget| {
+        Cause::PdbAllowsNoEviction => index.pdbs(app).first().map(|budget| {
             let pods: u32 = budget.apps.iter().map(|app| index.app(*app).replicas).sum();
             let rule = match budget.rule {
                 BudgetRule::MinAvailable(least) => format!("minAvailable: {least}"),
@@ -166,7 +170,7 @@ fn problem_details(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) -> 
             let names: Vec<&str> = index.pdbs(app).iter().map(|budget| budget.name.as_str()).collect();
             Some(format!("The overlapping ones are {}.", listed(&names)))
         }
-        _ => pending.or_else(|| describe_longest_wait(index, app, downtime(problem)?)),
+        _ => pending.or_else(|| describe_longest_wait(index, app, downtime_of_outage(problem)?)),
     }
 }
 
@@ -179,13 +183,15 @@ fn describe_longest_wait(index: &ScenarioIndex<'_>, app: AppId, downtime: &Downt
         StartupStage::Creation if spec.is_stateful() => "for the old pod to be removed",
         StartupStage::Creation => "to be created",
         StartupStage::Scheduling => "for a node",
-        StartupStage::Preparation if attaches && span >= FORCED_DETACH_TIMEOUT => {
+        StartupStage::VolumesAndImage if attaches && span >= FORCED_DETACH_TIMEOUT => {
             "for its volume: the old node stopped before unmounting it, and Kubernetes forces the detach only after \
              6 min"
         }
-        StartupStage::Preparation if attaches => "for its volume to detach from the old node and attach to the new one",
-        StartupStage::Preparation => "for its image and container",
-        StartupStage::StartUp => "for its process to start listening",
+        StartupStage::VolumesAndImage if attaches => {
+            "for its volume to detach from the old node and attach to the new one"
+        }
+        StartupStage::VolumesAndImage => "for its image and container",
+        StartupStage::ProcessStartup => "for its process to start listening",
         StartupStage::Readiness => "for its readiness probe",
     };
     Some(format!("The replacement pod waited {time} {what}."))
@@ -193,7 +199,7 @@ fn describe_longest_wait(index: &ScenarioIndex<'_>, app: AppId, downtime: &Downt
 
 /// The callers whose requests failed, and the backends that were reached through the workload.
 fn affected_workloads(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) -> Vec<String> {
-    let groups = problem.evidence.groups.iter().map(|group| &index.plan.spec.groups[*group]);
+    let groups = problem.evidence.client_groups_at_risk.iter().map(|group| &index.plan.spec.groups[*group]);
     let others = groups.flat_map(|group| match group.place {
         Place::App(caller) => [Some(group.app), Some(caller)],
         Place::Pool(_) | Place::Outside => [Some(group.app), None],

@@ -81,7 +81,7 @@ pub struct PlansOwn {
 }
 
 /// The number of transcript lines before and after the violation.
-const TRANSCRIPT_LINES: (usize, usize) = (12, 3);
+const TRANSCRIPT_LINES_BEFORE_AND_AFTER: (usize, usize) = (12, 3);
 
 /// Builds the counterexample for `witness`, and minimizes it if `minimize` is set and time allows. `original` is the
 /// original scenario, and `adjusted` has the objective for the witness's number of faults.
@@ -92,7 +92,7 @@ pub(in crate::prove) fn build_counterexample(
     witness: &Witness,
     minimize: bool,
     stop: &AtomicBool,
-    over: &dyn Fn() -> bool,
+    is_out_of_time: &dyn Fn() -> bool,
 ) -> Result<Counterexample, Failed> {
     if let (Some(classifier), Some(cost)) = (classifier, &witness.ordinary) {
         let at_risk = (witness.law == laws::NO_EXPOSURE).then_some(Span::nanos(witness.exposed_ns));
@@ -113,17 +113,17 @@ pub(in crate::prove) fn build_counterexample(
         scenario_faults,
     };
     let mut minimizer = Minimizer::new(run, classifier, objective_table(original), stop);
-    let mut finished = replay_with_trace(&minimizer, witness, stop, over)?;
+    let mut finished = replay_with_trace(&minimizer, witness, stop, is_out_of_time)?;
     let chain = minimizer.record_original_run(&finished);
     // A run that does not fail when replayed from a file is left unminimized. This should not happen.
     if chain.is_some() && minimize {
         match minimizer.minimize() {
-            Err(Failed::Stopped) if over() => {}
+            Err(Failed::Stopped) if is_out_of_time() => {}
             ended => ended?,
         }
     }
     if !minimizer.applied_simplifications().is_empty() {
-        finished = replay_with_trace(&minimizer, witness, stop, over)?;
+        finished = replay_with_trace(&minimizer, witness, stop, is_out_of_time)?;
     }
     let plans_own = PlansOwn {
         seed: witness.seed,
@@ -139,14 +139,14 @@ pub(in crate::prove) fn build_counterexample(
 pub fn with_faults(plan: &Scenario, faults: &[FaultKeys]) -> Table {
     let mut table = plan.table.clone();
     // Drop the list of assumed values, so that a replay simulates exactly these values.
-    edit::remove(&mut table, &edit::key_path(&[crate::scenario::assumed::ASSUMED]));
+    edit::remove_value_at_path(&mut table, &edit::key_path(&[crate::scenario::assumed::ASSUMED_TABLE_KEY]));
     edit::set_key(&mut table, "name", edit::string_value(&plan.name));
     edit::set_key(&mut table, "objective", objective_table(plan));
     let mut all: Vec<Value> = match table.get("fault").map(|value| &value.kind) {
         Some(crate::config::ValueKind::Array(items)) => items.clone(),
         Some(_) | None => Vec::new(),
     };
-    all.extend(faults.iter().map(|keys| edit::parse_table(keys)));
+    all.extend(faults.iter().map(|keys| edit::table_from_toml_pairs(keys)));
     if !all.is_empty() {
         edit::set_key(&mut table, "fault", edit::array_value(all));
     }
@@ -184,8 +184,9 @@ fn replay_with_trace(
     stop: &AtomicBool,
     is_out_of_time: &dyn Fn() -> bool,
 ) -> Result<Finished, Failed> {
-    let plan =
-        minimizer.parse_scenario(minimizer.table()).map_err(|refused| replay_error(witness, refused.to_string()))?;
+    let plan = minimizer
+        .parse_scenario(minimizer.current_scenario_table())
+        .map_err(|refused| replay_error(witness, refused.to_string()))?;
     let run = |stop| {
         let watch = Watch { trace: true, stop, ..Watch::default() };
         catch_run_failure(minimizer.seed(), || witness.faults.clone(), || sim::run(&plan, minimizer.seed(), watch))
@@ -205,7 +206,7 @@ fn assemble_counterexample(
     minimizer: &Minimizer<'_>,
     finished: &Finished,
     witness: &Witness,
-    plans_own: PlansOwn,
+    original_failure: PlansOwn,
 ) -> Result<Counterexample, Failed> {
     let reason = finished.outcome.reasons.iter().find(|reason| reason.law == witness.law);
     let Some(reason) = reason else {
@@ -230,7 +231,7 @@ fn assemble_counterexample(
         shrunk: minimizer.applied_simplifications().to_vec(),
         tries: minimizer.run_count(),
         digest: finished.outcome.digest.clone(),
-        plans_own,
+        plans_own: original_failure,
     })
 }
 
@@ -241,7 +242,7 @@ fn scenario_file_text(description: &str, minimizer: &Minimizer<'_>) -> String {
         text.push_str(&format!("# {line}\n"));
     }
     text.push_str(&format!("# To replay it, pass this file to `rollproof run` with --seed {}.\n\n", minimizer.seed()));
-    text.push_str(&document(minimizer.table()));
+    text.push_str(&document(minimizer.current_scenario_table()));
     text
 }
 
@@ -254,8 +255,12 @@ fn event_lines_around(finished: &Finished, time_secs: f64) -> Vec<String> {
     };
     let (before, after): (Vec<usize>, Vec<usize>) =
         notable_records(trace).into_iter().partition(|place| trace.records[*place].at.secs_f64() <= time_secs);
-    let from = before.len().saturating_sub(TRANSCRIPT_LINES.0);
-    before[from..].iter().chain(after.iter().take(TRANSCRIPT_LINES.1)).map(|place| line(*place)).collect()
+    let from = before.len().saturating_sub(TRANSCRIPT_LINES_BEFORE_AND_AFTER.0);
+    before[from..]
+        .iter()
+        .chain(after.iter().take(TRANSCRIPT_LINES_BEFORE_AND_AFTER.1))
+        .map(|place| line(*place))
+        .collect()
 }
 
 fn notable_records(trace: &Trace) -> Vec<usize> {

@@ -25,7 +25,7 @@ pub(crate) fn table_value(entries: Vec<(&str, Value)>) -> Value {
 }
 
 /// Builds a table without source locations from keys and their values as TOML text.
-pub(crate) fn parse_table(keys: &[(String, String)]) -> Value {
+pub(crate) fn table_from_toml_pairs(keys: &[(String, String)]) -> Value {
     let text: String = keys.iter().map(|(key, value)| format!("{key} = {value}\n")).collect();
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let id = sources.add("a fault of a proof", &text);
@@ -65,7 +65,7 @@ fn child_mut<'t>(value: &'t mut Value, step: &PathSegment) -> Option<&'t mut Val
 }
 
 /// A mutable reference to the value at a path.
-pub(crate) fn get_mut<'t>(root: &'t mut Table, path: &[PathSegment]) -> Option<&'t mut Value> {
+pub(crate) fn value_at_path_mut<'t>(root: &'t mut Table, path: &[PathSegment]) -> Option<&'t mut Value> {
     let (PathSegment::Key(first), rest) = path.split_first()? else { return None };
     rest.iter().try_fold(root.get_mut(first)?, |value, step| child_mut(value, step))
 }
@@ -84,13 +84,15 @@ pub(crate) fn set_key_at_path(root: &mut Table, path: &[PathSegment], key: &str,
         set_key(root, key, value);
         return true;
     }
-    let Some(ValueKind::Table(table)) = get_mut(root, path).map(|value| &mut value.kind) else { return false };
+    let Some(ValueKind::Table(table)) = value_at_path_mut(root, path).map(|value| &mut value.kind) else {
+        return false;
+    };
     set_key(table, key, value);
     true
 }
 
 /// Removes the value at a path, and returns whether it existed.
-pub(crate) fn remove(root: &mut Table, path: &[PathSegment]) -> bool {
+pub(crate) fn remove_value_at_path(root: &mut Table, path: &[PathSegment]) -> bool {
     let Some((last, before)) = path.split_last() else { return false };
     let drop_key = |table: &mut Table, key: &str| {
         let count = table.entries.len();
@@ -99,7 +101,7 @@ pub(crate) fn remove(root: &mut Table, path: &[PathSegment]) -> bool {
     };
     match (last, before.is_empty()) {
         (PathSegment::Key(key), true) => drop_key(root, key),
-        (step, _) => match (get_mut(root, before).map(|value| &mut value.kind), step) {
+        (step, _) => match (value_at_path_mut(root, before).map(|value| &mut value.kind), step) {
             (Some(ValueKind::Table(table)), PathSegment::Key(key)) => drop_key(table, key),
             (Some(ValueKind::Array(items)), PathSegment::Index(index)) if *index < items.len() => {
                 items.remove(*index);
@@ -114,7 +116,7 @@ pub(crate) fn remove(root: &mut Table, path: &[PathSegment]) -> bool {
 pub(crate) fn child_paths(root: &Table, path: &[PathSegment]) -> Vec<Vec<PathSegment>> {
     let mut copy = root.clone();
     let deeper = |step: PathSegment| path.iter().cloned().chain([step]).collect::<Vec<PathSegment>>();
-    match get_mut(&mut copy, path).map(|value| &value.kind) {
+    match value_at_path_mut(&mut copy, path).map(|value| &value.kind) {
         Some(ValueKind::Table(table)) => table.names().map(|name| deeper(PathSegment::Key(name.to_owned()))).collect(),
         Some(ValueKind::Array(items)) => (0..items.len()).map(|index| deeper(PathSegment::Index(index))).collect(),
         Some(_) | None => Vec::new(),

@@ -20,14 +20,14 @@ use crate::sim::runbook::RunbookLine;
 use crate::sim::{self, Finished, Outcome, Watch};
 
 /// Separates the new value from the old one in the description of a shrinking step.
-const INSTEAD_OF: &str = " instead of ";
+const NEW_OLD_VALUE_SEPARATOR: &str = " instead of ";
 
 /// The most runs that minimization may take.
-const MAX_RUNS: u64 = 600;
+const MAX_MINIMIZATION_RUNS: u64 = 600;
 /// The most simulation events over all minimization runs. This is a few seconds of work, whatever the cluster's size.
-const MAX_TOTAL_EVENTS: u64 = 8_000_000;
+const MAX_MINIMIZATION_EVENTS: u64 = 8_000_000;
 /// Above this number of workloads, minimization removes them in chunks rather than one by one.
-const BULK_REMOVAL_THRESHOLD: usize = 8;
+const BULK_REMOVAL_WORKLOAD_THRESHOLD: usize = 8;
 
 /// Fault kinds from the smallest blast radius to the largest: a process, a pod, a node, a zone.
 const KINDS_BY_BLAST_RADIUS: [&str; 12] = [
@@ -64,28 +64,26 @@ pub(crate) struct Minimizer<'s> {
     name: String,
     table: Table,
     /// The custom invariants, strategies and fault kinds, which are not in the TOML table.
-    program: Own,
+    extensions: Own,
     seed: u64,
-    law: String,
+    invariant: String,
     /// The number of faults in the original scenario. They precede the proof's faults and are never changed.
-    own: usize,
-    tries: u64,
-    events: u64,
-    done: Vec<String>,
+    scenario_fault_count: usize,
+    run_count: u64,
+    event_count: u64,
+    applied_steps: Vec<String>,
     /// The number of applied minimization steps that were merged into an earlier step for the same key.
-    joined: usize,
+    merged_step_count: usize,
     /// The most common cause of lost requests in the original failing run, if it lost any.
-    mechanism: Option<String>,
+    main_loss_cause: Option<String>,
     /// The first and last line of the original run's causal chain, without names and times.
-    ends: Option<[String; 2]>,
+    causal_chain_ends: Option<[String; 2]>,
     /// The runbook lines of the original run's violation, and of the command that stopped it.
     runbook_lines: [Option<RunbookLine>; 2],
-    /// Compares runs with control runs (same faults, no upgrade). `calm` is the fault-free objective, and `holds` is
-    /// whether the original scenario meets that objective.
+    /// Compares runs with control runs (same faults, no upgrade).
     classifier: Option<&'s HarmClassifier>,
-    calm: Value,
-    holds: bool,
-    /// The cancellation flag.
+    fault_free_objective: Value,
+    original_holds_without_faults: bool,
     stop: &'s AtomicBool,
 }
 
@@ -121,30 +119,30 @@ impl<'s> Minimizer<'s> {
         Minimizer {
             name: run.name.to_owned(),
             table: run.table,
-            program: run.extensions.clone(),
+            extensions: run.extensions.clone(),
             seed: run.seed,
-            law: run.invariant.to_owned(),
-            own: run.scenario_faults,
-            tries: 0,
-            events: 0,
-            done: Vec::new(),
-            joined: 0,
-            mechanism: None,
-            ends: None,
+            invariant: run.invariant.to_owned(),
+            scenario_fault_count: run.scenario_faults,
+            run_count: 0,
+            event_count: 0,
+            applied_steps: Vec::new(),
+            merged_step_count: 0,
+            main_loss_cause: None,
+            causal_chain_ends: None,
             runbook_lines: [None, None],
             classifier,
-            calm: fault_free_objective,
-            holds: false,
+            fault_free_objective,
+            original_holds_without_faults: false,
             stop,
         }
     }
 
     /// Parses a table as a scenario, with the custom extensions.
     pub(crate) fn parse_scenario(&self, table: &Table) -> Result<Scenario, Refused> {
-        scenario::from_table(&self.name, table.clone(), &self.program)
+        scenario::from_table(&self.name, table.clone(), &self.extensions)
     }
 
-    pub(crate) const fn table(&self) -> &Table {
+    pub(crate) const fn current_scenario_table(&self) -> &Table {
         &self.table
     }
 
@@ -153,33 +151,34 @@ impl<'s> Minimizer<'s> {
     }
 
     pub(crate) fn applied_simplifications(&self) -> &[String] {
-        &self.done
+        &self.applied_steps
     }
 
     pub(crate) const fn run_count(&self) -> u64 {
-        self.tries
+        self.run_count
     }
 
     /// The number of faults that the proof injected and that are still present.
     pub(crate) fn injected_fault_count(&self) -> usize {
-        edit::child_paths(&self.table, &key_path(&["fault"])).len() - self.own
+        edit::child_paths(&self.table, &key_path(&["fault"])).len() - self.scenario_fault_count
     }
 
     fn is_budget_spent(&self) -> bool {
-        self.tries >= MAX_RUNS || self.events >= MAX_TOTAL_EVENTS
+        self.run_count >= MAX_MINIMIZATION_RUNS || self.event_count >= MAX_MINIMIZATION_EVENTS
     }
 
     /// Records the original failing run, which must have a trace. Returns its causal chain, or `None` if it does not
     /// violate the invariant.
     pub(crate) fn record_original_run(&mut self, failing_run: &Finished) -> Option<Vec<String>> {
-        (self.tries, self.events) = (1, failing_run.outcome.events);
-        (self.mechanism, self.ends) =
+        (self.run_count, self.event_count) = (1, failing_run.outcome.events);
+        (self.main_loss_cause, self.causal_chain_ends) =
             (main_loss_cause(&failing_run.outcome), normalized_causal_chain_ends(&self.causal_chain(failing_run)));
         self.runbook_lines = self.blamed_runbook_lines(&failing_run.outcome);
         self.target_invariant_violation(&failing_run.outcome).map(|reason| explain::reason(failing_run, reason))
     }
 
-    /// A smaller cluster must not change these lines, as it would if it lacked a node that the runbook names.
+    /// The runbook lines of the violation and of the command that blocked the upgrade. Minimization must not change
+    /// them, as it would by removing a node that the runbook names.
     fn blamed_runbook_lines(&self, outcome: &Outcome) -> [Option<RunbookLine>; 2] {
         let upgrade = &outcome.upgrade;
         [
@@ -196,7 +195,7 @@ impl<'s> Minimizer<'s> {
 
     /// The violation of the invariant being minimized, if the outcome has one.
     fn target_invariant_violation<'o>(&self, outcome: &'o Outcome) -> Option<&'o Reason> {
-        outcome.reasons.iter().find(|reason| outcome.verdict == Verdict::Refuted && reason.law == self.law)
+        outcome.reasons.iter().find(|reason| outcome.verdict == Verdict::Refuted && reason.law == self.invariant)
     }
 
     /// Whether the candidate's causal chain starts and ends like that of the original run.
@@ -204,17 +203,17 @@ impl<'s> Minimizer<'s> {
         let Ok(plan) = self.parse_scenario(table) else { return Ok(false) };
         let watch = Watch { trace: true, stop: Some(self.stop), ..Watch::default() };
         let finished = catch_run_failure(self.seed, Vec::new, || sim::run(&plan, self.seed, watch))?;
-        self.events += finished.outcome.events;
-        Ok(normalized_causal_chain_ends(&self.causal_chain(&finished)) == self.ends)
+        self.event_count += finished.outcome.events;
+        Ok(normalized_causal_chain_ends(&self.causal_chain(&finished)) == self.causal_chain_ends)
     }
 
     /// Whether the candidate meets the fault-free objective once the proof's faults are removed.
     fn holds_without_faults(&mut self, table: &Table) -> Result<bool, Failed> {
         let mut calm = table.clone();
-        for fault in edit::child_paths(table, &key_path(&["fault"])).iter().skip(self.own).rev() {
-            edit::remove(&mut calm, fault);
+        for fault in edit::child_paths(table, &key_path(&["fault"])).iter().skip(self.scenario_fault_count).rev() {
+            edit::remove_value_at_path(&mut calm, fault);
         }
-        edit::set_key(&mut calm, "objective", self.calm.clone());
+        edit::set_key(&mut calm, "objective", self.fault_free_objective.clone());
         Ok(self.simulate(&calm)?.is_some_and(|outcome| outcome.verdict == Verdict::Holds))
     }
 
@@ -223,10 +222,10 @@ impl<'s> Minimizer<'s> {
     fn exceeds_control_runs(&self, table: &Table, outcome: &Outcome) -> Result<bool, Failed> {
         let (Some(classifier), Ok(plan)) = (self.classifier, self.parse_scenario(table)) else { return Ok(true) };
         let injected = |index: usize| {
-            let injection = outcome.impact.injections.iter().find(|(fault, _)| fault.index() == index);
+            let injection = outcome.impact.fault_injections.iter().find(|(fault, _)| fault.index() == index);
             injection.map_or(Time::ZERO, |(_, at)| *at)
         };
-        let own = self.own + plan.runbook().map_or(0, |runbook| runbook.faults.len());
+        let own = self.scenario_fault_count + plan.runbook().map_or(0, |runbook| runbook.faults.len());
         let faults: Vec<_> =
             plan.faults.iter().enumerate().skip(own).map(|(index, fault)| (fault, injected(index))).collect();
         let mut outcome = outcome.clone();
@@ -238,9 +237,9 @@ impl<'s> Minimizer<'s> {
     /// Whether the main loss cause equals that of the original run. Always true for invariants that are not about
     /// requests.
     fn has_same_loss_cause(&self, outcome: &Outcome) -> bool {
-        !matches!(self.law.as_str(), laws::NO_LOSS | laws::NO_EXPOSURE)
-            || self.mechanism.is_none()
-            || main_loss_cause(outcome) == self.mechanism
+        !matches!(self.invariant.as_str(), laws::NO_LOSS | laws::NO_EXPOSURE)
+            || self.main_loss_cause.is_none()
+            || main_loss_cause(outcome) == self.main_loss_cause
     }
 
     /// Simulates a candidate. Returns `None` if it is invalid, never becomes healthy or hits a simulator error.
@@ -248,12 +247,12 @@ impl<'s> Minimizer<'s> {
         if self.stop.load(Ordering::Relaxed) {
             return Err(Failed::Stopped);
         }
-        self.tries += 1;
+        self.run_count += 1;
         let Ok(plan) = self.parse_scenario(table) else { return Ok(None) };
         let watch = Watch { stop: Some(self.stop), ..Watch::default() };
         match catch_run_failure(self.seed, Vec::new, || sim::run(&plan, self.seed, watch)) {
             Ok(finished) => {
-                self.events += finished.outcome.events;
+                self.event_count += finished.outcome.events;
                 Ok(Some(finished.outcome))
             }
             Err(Failed::Stopped) => Err(Failed::Stopped),
@@ -275,9 +274,9 @@ impl<'s> Minimizer<'s> {
     /// Whether every injected fault is necessary: if any one fault is removed, the invariant holds.
     fn needs_every_fault(&mut self, table: &Table) -> Result<bool, Failed> {
         let faults = edit::child_paths(table, &key_path(&["fault"]));
-        for fault in &faults[self.own.min(faults.len())..] {
+        for fault in &faults[self.scenario_fault_count.min(faults.len())..] {
             let mut without = table.clone();
-            edit::remove(&mut without, fault);
+            edit::remove_value_at_path(&mut without, fault);
             let outcome = self.simulate(&without)?;
             if outcome.is_none_or(|outcome| self.violates_target_invariant(&outcome)) {
                 return Ok(false);
@@ -293,27 +292,29 @@ impl<'s> Minimizer<'s> {
         }
         let Some(outcome) = self.failing_outcome(&table)? else { return Ok(false) };
         let is_same = self.needs_every_fault(&table)?
-            && (!self.holds || self.injected_fault_count() == 0 || self.holds_without_faults(&table)?)
+            && (!self.original_holds_without_faults
+                || self.injected_fault_count() == 0
+                || self.holds_without_faults(&table)?)
             && self.exceeds_control_runs(&table, &outcome)?
             && self.has_same_causes(&table)?;
         if !is_same {
             return Ok(false);
         }
         self.table = table;
-        self.done.push(step_description);
+        self.applied_steps.push(step_description);
         Ok(true)
     }
 
     /// Merges the last step into an earlier one for the same key, so that only the original and final values are
     /// reported.
     fn merge_last_simplification(&mut self, key: &str) {
-        let Some((last, before)) = self.done.split_last() else { return };
+        let Some((last, before)) = self.applied_steps.split_last() else { return };
         let Some(place) = before.iter().position(|what| what.starts_with(key)) else { return };
-        let first = before[place].split(INSTEAD_OF).last().unwrap_or_default();
-        let size = last.split(INSTEAD_OF).next().unwrap_or_default();
-        self.done[place] = format!("{size}{INSTEAD_OF}{first}");
-        self.done.pop();
-        self.joined += 1;
+        let first = before[place].split(NEW_OLD_VALUE_SEPARATOR).last().unwrap_or_default();
+        let size = last.split(NEW_OLD_VALUE_SEPARATOR).next().unwrap_or_default();
+        self.applied_steps[place] = format!("{size}{NEW_OLD_VALUE_SEPARATOR}{first}");
+        self.applied_steps.pop();
+        self.merged_step_count += 1;
     }
 
     /// Applies all minimization passes until none makes progress or the budget is spent.
@@ -321,15 +322,16 @@ impl<'s> Minimizer<'s> {
         if self.is_budget_spent() {
             return Ok(());
         }
-        self.holds = self.injected_fault_count() > 0 && self.holds_without_faults(&self.table.clone())?;
+        self.original_holds_without_faults =
+            self.injected_fault_count() > 0 && self.holds_without_faults(&self.table.clone())?;
         self.remove_faults()?;
         self.bulk_remove_workloads()?;
         self.simplify_faults()?;
         loop {
-            let before = self.done.len() + self.joined;
+            let before = self.applied_steps.len() + self.merged_step_count;
             self.shrink_cluster()?;
             self.shrink_load()?;
-            if self.done.len() + self.joined == before || self.is_budget_spent() {
+            if self.applied_steps.len() + self.merged_step_count == before || self.is_budget_spent() {
                 break;
             }
         }
@@ -337,18 +339,18 @@ impl<'s> Minimizer<'s> {
     }
 
     fn remove_faults(&mut self) -> Result<(), Failed> {
-        let mut index = self.own;
-        while self.injected_fault_count() > 0 && index < self.own + self.injected_fault_count() {
+        let mut index = self.scenario_fault_count;
+        while self.injected_fault_count() > 0 && index < self.scenario_fault_count + self.injected_fault_count() {
             let mut table = self.table.clone();
-            edit::remove(&mut table, &[key_path(&["fault"]), vec![PathSegment::Index(index)]].concat());
-            // `adopt_if_still_failing` would require every remaining fault to be necessary, which this pass has yet to
-            // establish.
+            edit::remove_value_at_path(&mut table, &[key_path(&["fault"]), vec![PathSegment::Index(index)]].concat());
+            // Do not call `adopt_if_still_failing`: it requires every remaining fault to be necessary, and more
+            // unnecessary faults may remain.
             if let Some(outcome) = self.failing_outcome(&table)?
-                && (self.injected_fault_count() > 1 || !self.holds)
+                && (self.injected_fault_count() > 1 || !self.original_holds_without_faults)
                 && self.exceeds_control_runs(&table, &outcome)?
             {
                 self.table = table;
-                self.done.push("removed an unnecessary fault".to_owned());
+                self.applied_steps.push("removed an unnecessary fault".to_owned());
             } else {
                 index += 1;
             }
@@ -358,7 +360,7 @@ impl<'s> Minimizer<'s> {
 
     /// The table paths of the faults that the proof injected.
     fn injected_fault_paths(&self) -> Vec<Vec<PathSegment>> {
-        edit::child_paths(&self.table, &key_path(&["fault"])).split_off(self.own)
+        edit::child_paths(&self.table, &key_path(&["fault"])).split_off(self.scenario_fault_count)
     }
 
     fn simplify_faults(&mut self) -> Result<(), Failed> {
@@ -386,15 +388,15 @@ impl<'s> Minimizer<'s> {
     /// While there are many workloads, tries to remove half of them at a time, then a quarter, and so on.
     fn bulk_remove_workloads(&mut self) -> Result<(), Failed> {
         let apps = |table: &Table| edit::child_paths(table, &key_path(&["app"]));
-        let (all, told) = (apps(&self.table).len(), self.done.len());
+        let (all, told) = (apps(&self.table).len(), self.applied_steps.len());
         let mut size = all.div_ceil(2);
-        while size > 1 && apps(&self.table).len() > BULK_REMOVAL_THRESHOLD {
+        while size > 1 && apps(&self.table).len() > BULK_REMOVAL_WORKLOAD_THRESHOLD {
             for some in apps(&self.table).rchunks(size) {
                 let mut table = self.table.clone();
-                some.iter().for_each(|app| _ = edit::remove(&mut table, app));
+                some.iter().for_each(|app| _ = edit::remove_value_at_path(&mut table, app));
                 let what = format!("removed {} of {all} workloads", all - apps(&table).len());
                 if self.adopt_if_still_failing(table, what)? {
-                    self.done.drain(told..self.done.len() - 1);
+                    self.applied_steps.drain(told..self.applied_steps.len() - 1);
                 }
             }
             size = size.div_ceil(2);
@@ -409,8 +411,8 @@ impl<'s> Minimizer<'s> {
         for path in edit::child_paths(&self.table, &key_path(&["node_pool"])).into_iter().rev() {
             self.try_remove(&path)?;
         }
-        // Without an injected fault, keep the cluster's size: one replica, for example, would fail for a trivial
-        // reason.
+        // Shrink node and replica counts only if a fault is injected. Without one, a smaller cluster, such as one with
+        // a single replica, would fail for a trivial reason.
         if self.injected_fault_count() == 0 {
             return Ok(());
         }
@@ -421,7 +423,7 @@ impl<'s> Minimizer<'s> {
             self.try_lower_count(&[app, key_path(&["replicas"])].concat())?;
         }
         // A quorum violation depends on the number of etcd members, so keep that number.
-        if self.law != laws::ETCD_QUORUM {
+        if self.invariant != laws::ETCD_QUORUM {
             self.try_lower_count(&key_path(&["cluster", "control_plane", "replicas"]))?;
         }
         Ok(())
@@ -442,7 +444,7 @@ impl<'s> Minimizer<'s> {
 
     fn try_remove(&mut self, path: &[PathSegment]) -> Result<(), Failed> {
         let mut table = self.table.clone();
-        if edit::remove(&mut table, path) {
+        if edit::remove_value_at_path(&mut table, path) {
             self.adopt_if_still_failing(table, format!("removed {}", edit::format_path(path)))?;
         }
         Ok(())
@@ -451,7 +453,9 @@ impl<'s> Minimizer<'s> {
     /// Tries to lower the count at this path to 1, 2, 3 or half its value.
     fn try_lower_count(&mut self, path: &[PathSegment]) -> Result<(), Failed> {
         let mut table = self.table.clone();
-        let Some(Value { kind: ValueKind::Integer(now), .. }) = edit::get_mut(&mut table, path) else { return Ok(()) };
+        let Some(Value { kind: ValueKind::Integer(now), .. }) = edit::value_at_path_mut(&mut table, path) else {
+            return Ok(());
+        };
         let now = *now;
         let mut sizes = vec![1, 2, 3, now / 2];
         sizes.retain(|size| (1..now).contains(size));
@@ -459,11 +463,11 @@ impl<'s> Minimizer<'s> {
         sizes.dedup();
         for size in sizes {
             let mut table = self.table.clone();
-            if let Some(value) = edit::get_mut(&mut table, path) {
+            if let Some(value) = edit::value_at_path_mut(&mut table, path) {
                 value.kind = ValueKind::Integer(size);
             }
             let key = format!("{} = ", edit::format_path(path));
-            if self.adopt_if_still_failing(table, format!("{key}{size}{INSTEAD_OF}{now}"))? {
+            if self.adopt_if_still_failing(table, format!("{key}{size}{NEW_OLD_VALUE_SEPARATOR}{now}"))? {
                 self.merge_last_simplification(&key);
                 break;
             }
@@ -473,7 +477,7 @@ impl<'s> Minimizer<'s> {
 
     fn string_setting_at(&self, path: &[PathSegment], key: &str) -> Option<String> {
         let mut table = self.table.clone();
-        match &edit::get_mut(&mut table, &[path.to_vec(), key_path(&[key])].concat())?.kind {
+        match &edit::value_at_path_mut(&mut table, &[path.to_vec(), key_path(&[key])].concat())?.kind {
             ValueKind::String(text) => Some(text.clone()),
             _ => None,
         }
@@ -481,18 +485,22 @@ impl<'s> Minimizer<'s> {
 
     /// Tries to round each fault's time to whole minutes, tens of seconds, seconds or tenths of a second.
     fn round_fault_times(&mut self) -> Result<(), Failed> {
-        const UNITS: [u64; 4] = [60_000, 10_000, 1_000, 100];
+        const FAULT_TIME_ROUNDING_STEPS_MS: [u64; 4] = [60_000, 10_000, 1_000, 100];
         for fault in self.injected_fault_paths() {
             for key in ["offset", "at"] {
                 let Some(text) = self.string_setting_at(&fault, key) else { continue };
                 let Ok(span) = crate::config::quantity::span(&text) else { continue };
                 let millis = span.as_nanos() / 1_000_000;
-                let rounds = UNITS.iter().flat_map(|unit| [millis / unit * unit, millis.div_ceil(*unit) * unit]);
+                let rounds = FAULT_TIME_ROUNDING_STEPS_MS
+                    .iter()
+                    .flat_map(|unit| [millis / unit * unit, millis.div_ceil(*unit) * unit]);
                 for rounder in rounds.filter(|rounder| *rounder != millis) {
                     let mut table = self.table.clone();
                     let moment = crate::base::Span::millis(rounder).to_string();
                     match (key, rounder) {
-                        ("offset", 0) => edit::remove(&mut table, &[fault.clone(), key_path(&[key])].concat()),
+                        ("offset", 0) => {
+                            edit::remove_value_at_path(&mut table, &[fault.clone(), key_path(&[key])].concat())
+                        }
                         _ => edit::set_key_at_path(&mut table, &fault, key, edit::string_value(&moment)),
                     };
                     if self.adopt_if_still_failing(table, format!("{key} = {moment} instead of {text}"))? {
@@ -558,7 +566,7 @@ at = "workers-1:gate"
             sim::run(&minimizer.parse_scenario(&table).expect("it is valid"), 1, Watch::default()).expect("it runs");
         assert!(minimizer.record_original_run(&found).is_some());
         let mut calm = table.clone();
-        edit::remove(&mut calm, &key_path(&["fault"]));
+        edit::remove_value_at_path(&mut calm, &key_path(&["fault"]));
         let with = minimizer.simulate(&table).expect("it runs").and_then(|outcome| main_loss_cause(&outcome));
         let without = minimizer.simulate(&calm).expect("it runs").and_then(|outcome| main_loss_cause(&outcome));
         assert!(without.is_some() && with != without, "with {with:?}, without {without:?}");

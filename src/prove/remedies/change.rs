@@ -8,7 +8,7 @@ pub(crate) struct TunableSetting {
     pub(crate) effect: &'static str,
     pub(crate) cost: &'static str,
     /// The equivalent field of a manifest; empty if there is none.
-    pub(crate) field: &'static str,
+    pub(crate) manifest_field: &'static str,
 }
 
 /// A new value for a scenario key.
@@ -41,185 +41,186 @@ impl TunableSetting {
     }
 }
 
-/// Stands for the manifest field of a change to a workload that an operator manages. The summary names the real one.
-pub(crate) const RESOURCE_FIELD: &str = "a field of the operator's custom resource";
+/// The placeholder for the manifest field in a change to an operator-managed workload. The change's summary names the
+/// actual field of the custom resource.
+pub(crate) const CUSTOM_RESOURCE_FIELD_PLACEHOLDER: &str = "a field of the operator's custom resource";
 
 pub(crate) const REPLICAS: TunableSetting = TunableSetting {
     key: "replicas",
     effect: "keeps a pod serving while another is replaced",
     cost: "more pods to run",
-    field: "spec.replicas",
+    manifest_field: "spec.replicas",
 };
 pub(crate) const HPA_MIN: TunableSetting = TunableSetting {
     key: "hpa.min",
     effect: "keeps the autoscaler from removing the added replica",
     cost: "more pods to run at low load",
-    field: "HorizontalPodAutoscaler spec.minReplicas",
+    manifest_field: "HorizontalPodAutoscaler spec.minReplicas",
 };
 pub(crate) const HPA_MAX: TunableSetting = TunableSetting {
     key: "hpa.max",
     effect: "lets the autoscaler run the added replica",
     cost: "more pods to run",
-    field: "HorizontalPodAutoscaler spec.maxReplicas",
+    manifest_field: "HorizontalPodAutoscaler spec.maxReplicas",
 };
-pub(crate) const PDB: TunableSetting = TunableSetting {
+pub(crate) const PDB_SETTING: TunableSetting = TunableSetting {
     key: "pdb",
     effect: "allows one eviction at a time, so that each waits until the previous replacement pod is Ready",
     cost: "node drains may take longer",
-    field: "PodDisruptionBudget spec.maxUnavailable",
+    manifest_field: "PodDisruptionBudget spec.maxUnavailable",
 };
 /// The key of a `[[budget]]`, which selects several workloads.
-pub(crate) const SHARED_PDB: TunableSetting = TunableSetting { key: "max_unavailable", ..PDB };
+pub(crate) const SHARED_PDB_SETTING: TunableSetting = TunableSetting { key: "max_unavailable", ..PDB_SETTING };
 pub(crate) const PRE_STOP: TunableSetting = TunableSetting {
     key: "pre_stop",
     effect: "keeps the pod serving until kube-proxy and load balancers stop routing to it",
     cost: "each pod takes that much longer to terminate",
-    field: "spec.template.spec.containers[].lifecycle.preStop",
+    manifest_field: "spec.template.spec.containers[].lifecycle.preStop",
 };
 pub(crate) const GRACE_PERIOD: TunableSetting = TunableSetting {
     key: "grace",
     effect: "leaves the process time to shut down after the preStop hook",
     cost: "a pod that ignores SIGTERM takes longer to terminate",
-    field: "spec.template.spec.terminationGracePeriodSeconds",
+    manifest_field: "spec.template.spec.terminationGracePeriodSeconds",
 };
-pub(crate) const READINESS: TunableSetting = TunableSetting {
+pub(crate) const READINESS_PROBE_SETTING: TunableSetting = TunableSetting {
     key: "readiness",
     effect: "keeps traffic away from a new pod until it can serve",
     cost: "the probe must fail until the application is really ready",
-    field: "spec.template.spec.containers[].readinessProbe",
+    manifest_field: "spec.template.spec.containers[].readinessProbe",
 };
 pub(crate) const READINESS_PERIOD: TunableSetting = TunableSetting {
     key: "readiness.period",
     effect: "makes a terminating pod unready within its lameduck period, so that kube-proxy flushes its conntrack entries",
     cost: "more probes",
-    field: "spec.template.spec.containers[].readinessProbe.periodSeconds",
+    manifest_field: "spec.template.spec.containers[].readinessProbe.periodSeconds",
 };
-pub(crate) const READINESS_FAILURES: TunableSetting = TunableSetting {
+pub(crate) const READINESS_FAILURE_THRESHOLD_SETTING: TunableSetting = TunableSetting {
     key: "readiness.failure_threshold",
     effect: "makes a terminating pod unready at its first failed probe",
     cost: "a single failed probe also removes a healthy pod from the Service until its next probe",
-    field: "spec.template.spec.containers[].readinessProbe.failureThreshold",
+    manifest_field: "spec.template.spec.containers[].readinessProbe.failureThreshold",
 };
-pub(crate) const LAMEDUCK: TunableSetting = TunableSetting {
+pub(crate) const COREDNS_LAMEDUCK_SETTING: TunableSetting = TunableSetting {
     key: "lameduck",
     effect: "keeps a DNS pod answering after SIGTERM until kube-proxy stops routing to it",
     cost: "each pod takes that much longer to terminate",
-    field: "`lameduck` in the `health` block of the Corefile",
+    manifest_field: "`lameduck` in the `health` block of the Corefile",
 };
-pub(crate) const WAITS_FOR_NETWORK: TunableSetting = TunableSetting {
+pub(crate) const VIP_WAITS_FOR_NETWORK_SETTING: TunableSetting = TunableSetting {
     key: "l2_announcement.waits_for_network",
     effect: "keeps the address away from a node with the condition NetworkUnavailable",
     cost: "an upgrade of MetalLB to 0.13.10 or later, and a CNI plugin that sets the condition after a reboot",
-    field: "",
+    manifest_field: "",
 };
-pub(crate) const STARTUP: TunableSetting = TunableSetting {
+pub(crate) const STARTUP_PROBE_SETTING: TunableSetting = TunableSetting {
     key: "startup",
     effect: "keeps the liveness probe from killing a pod that starts slowly on a new node, which would block the drain",
     cost: "a container that hangs while starting is restarted later",
-    field: "spec.template.spec.containers[].startupProbe",
+    manifest_field: "spec.template.spec.containers[].startupProbe",
 };
-pub(crate) const SPREAD: TunableSetting = TunableSetting {
+pub(crate) const TOPOLOGY_SPREAD_SETTING: TunableSetting = TunableSetting {
     key: "spread",
     effect: "puts the replicas on different nodes",
     cost: "a pod stays Pending if no suitable node has capacity",
-    field: "spec.template.spec.topologySpreadConstraints",
+    manifest_field: "spec.template.spec.topologySpreadConstraints",
 };
 pub(crate) const NATIVE_SIDECAR: TunableSetting = TunableSetting {
     key: "sidecar.native",
     effect: "stops the proxy only after the application container has exited",
     cost: "requires a service mesh that supports native sidecars",
-    field: "spec.template.spec.initContainers, restartPolicy: Always",
+    manifest_field: "spec.template.spec.initContainers, restartPolicy: Always",
 };
 pub(crate) const SIDECAR_PRE_STOP: TunableSetting = TunableSetting {
     key: "sidecar.pre_stop",
     effect: "keeps the proxy running as long as the application container",
     cost: "each pod takes that much longer to terminate",
-    field: "the proxy's lifecycle.preStop, or Istio's terminationDrainDuration",
+    manifest_field: "the proxy's lifecycle.preStop, or Istio's terminationDrainDuration",
 };
-pub(crate) const ON_SIGTERM: TunableSetting = TunableSetting {
+pub(crate) const SIGTERM_HANDLING_SETTING: TunableSetting = TunableSetting {
     key: "on_sigterm",
     effect: "on SIGTERM, the server finishes in-flight requests and sends Connection: close or GOAWAY before it closes \
              a keep-alive connection",
     cost: "a change to the application's shutdown code",
-    field: "",
+    manifest_field: "",
 };
 pub(crate) const TRAFFIC_POLICY: TunableSetting = TunableSetting {
     key: "load_balancer.external_traffic_policy",
     effect: "lets every node forward load balancer traffic, even a node without a local pod",
     cost: "the client source IP is no longer preserved",
-    field: "Service spec.externalTrafficPolicy",
+    manifest_field: "Service spec.externalTrafficPolicy",
 };
 pub(crate) const CONNECTION_DRAINING: TunableSetting = TunableSetting {
     key: "load_balancer.draining",
     effect: "lets in-flight requests finish after their target is deregistered",
     cost: "deregistration takes longer",
-    field: "the connection draining annotations of the Service or Ingress",
+    manifest_field: "the connection draining annotations of the Service or Ingress",
 };
 pub(crate) const READINESS_GATE: TunableSetting = TunableSetting {
     key: "load_balancer.readiness_gate",
     effect: "makes the next eviction wait until the load balancer routes to the replacement pod",
     cost: "node drains and rollouts take longer",
-    field: "Namespace label elbv2.k8s.aws/pod-readiness-gate-inject",
+    manifest_field: "Namespace label elbv2.k8s.aws/pod-readiness-gate-inject",
 };
 pub(crate) const READINESS_DELAY: TunableSetting = TunableSetting {
     key: "readiness.initial_delay",
     effect: "makes the next eviction wait until the restarted member has caught up",
     cost: "each restart takes that long, and a slower catch-up still breaks the quorum",
-    field: "spec.template.spec.containers[].readinessProbe.initialDelaySeconds",
+    manifest_field: "spec.template.spec.containers[].readinessProbe.initialDelaySeconds",
 };
-pub(crate) const COPIES: TunableSetting = TunableSetting {
+pub(crate) const DATA_COPIES_SETTING: TunableSetting = TunableSetting {
     key: "replication.copies",
     effect: "keeps the data available while one copy is down",
     cost: "more storage, and existing data must be copied before the upgrade",
-    field: "",
+    manifest_field: "",
 };
 pub(crate) const CLIENT_RETRY: TunableSetting = TunableSetting {
     key: "replication.client_retry",
     effect: "lets clients wait for the new leader instead of failing",
     cost: "requests are slow during a leader change, and must be safe to repeat",
-    field: "",
+    manifest_field: "",
 };
 pub(crate) const OPERATOR_PDB: TunableSetting = TunableSetting {
     key: "operator.pdb",
     effect: "lets drains evict the leader",
     cost: "the application is down until that pod runs again",
-    field: "",
+    manifest_field: "",
 };
-pub(crate) const LAST_COPY: TunableSetting = TunableSetting {
+pub(crate) const LAST_COPY_POLICY_SETTING: TunableSetting = TunableSetting {
     key: "operator.last_copy",
     effect: "copies a volume to another node before its last copy is drained",
     cost: "drains wait for the copy, which needs a node with free space",
-    field: "",
+    manifest_field: "",
 };
-pub(crate) const EVICTION_ANSWER: TunableSetting = TunableSetting {
+pub(crate) const EVICTION_RESPONSE_SETTING: TunableSetting = TunableSetting {
     key: "evictions.answer",
     effect: "lets the upgrade tool evict the pods itself, within their PodDisruptionBudget",
     cost: "the operator no longer checks that a pod can be spared",
-    field: "",
+    manifest_field: "",
 };
 pub(crate) const NODE_COUNT: TunableSetting = TunableSetting {
     key: "count",
     effect: "gives added and replacement pods a node to run on",
     cost: "more nodes to run",
-    field: "",
+    manifest_field: "",
 };
 pub(crate) const CONTROL_PLANE_NODES: TunableSetting = TunableSetting {
     key: "control_plane.replicas",
     effect: "lets etcd keep its quorum while members are down",
     cost: "more control-plane nodes to run",
-    field: "",
+    manifest_field: "",
 };
 pub(crate) const API_HEALTH_CHECK: TunableSetting = TunableSetting {
     key: "control_plane.load_balancer.check",
     effect: "takes an API server out of rotation when it cannot reach etcd or is shutting down",
     cost: "the load balancer must be able to make HTTPS health checks",
-    field: "",
+    manifest_field: "",
 };
-pub(crate) const API_ON_DOWN: TunableSetting = TunableSetting {
+pub(crate) const API_LOAD_BALANCER_ON_DOWN_SETTING: TunableSetting = TunableSetting {
     key: "control_plane.load_balancer.on_down",
     effect: "makes the clients of an unhealthy API server reconnect to another one",
     cost: "a health check that fails by mistake also interrupts their watches",
-    field: "",
+    manifest_field: "",
 };
 
 /// The settings that advice can change in an `[app.NAME]` table.
@@ -227,19 +228,19 @@ pub(crate) const WORKLOAD_SETTINGS: &[TunableSetting] = &[
     REPLICAS,
     HPA_MIN,
     HPA_MAX,
-    PDB,
+    PDB_SETTING,
     PRE_STOP,
     GRACE_PERIOD,
-    READINESS,
+    READINESS_PROBE_SETTING,
     READINESS_PERIOD,
-    READINESS_FAILURES,
-    LAMEDUCK,
-    WAITS_FOR_NETWORK,
-    STARTUP,
-    SPREAD,
+    READINESS_FAILURE_THRESHOLD_SETTING,
+    COREDNS_LAMEDUCK_SETTING,
+    VIP_WAITS_FOR_NETWORK_SETTING,
+    STARTUP_PROBE_SETTING,
+    TOPOLOGY_SPREAD_SETTING,
     NATIVE_SIDECAR,
     SIDECAR_PRE_STOP,
-    ON_SIGTERM,
+    SIGTERM_HANDLING_SETTING,
     TRAFFIC_POLICY,
     CONNECTION_DRAINING,
     READINESS_GATE,

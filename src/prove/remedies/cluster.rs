@@ -7,7 +7,7 @@ use crate::config::Kind;
 use crate::world::ids::AppId;
 
 /// Spare capacity to aim for when adding nodes, as a percentage of the pods' requests. An estimate.
-const HEADROOM_PERCENT: u64 = 20;
+const NODE_CAPACITY_HEADROOM_PERCENT: u64 = 20;
 /// The fewest control-plane nodes with which etcd survives the upgrade of one node.
 const CONTROL_PLANE_NODES_MIN: u32 = 3;
 
@@ -15,59 +15,60 @@ const CONTROL_PLANE_NODES_MIN: u32 = 3;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum StrategyGoal {
     /// Upgrade one worker node at a time.
-    Pace,
+    OneWorkerAtATime,
     /// Upgrade one control-plane node at a time.
-    ControlPlanePace,
+    OneControlPlaneNodeAtATime,
     /// Add a node before draining one.
     Surge,
     /// Wait longer for a drain.
-    Patience,
+    LongerDrainTimeout,
     /// Drain nodes, and use the Eviction API for it.
-    Evict,
+    UseEvictionApi,
     /// Wait between draining a node and stopping it.
-    Deregister,
+    PostDrainDelay,
     EmptyDir,
     IgnoreDaemonSets,
 }
 
-/// The value to suggest for a setting, and when.
+/// The value to suggest for a strategy setting, which also determines which current values need changing.
 #[derive(Clone, Copy)]
 enum SuggestedValue {
     Flag(bool),
     /// Lower a count or percentage to 1.
-    OnlyOne,
+    LowerToOne,
     /// Raise a count from 0 to 1.
     AtLeastOne,
     /// Raise a delay to this many seconds.
-    Delay(u64),
+    DelaySecs(u64),
     /// Raise a timeout to this many seconds, unless it is 0, which means no limit.
-    Timeout(u64),
+    TimeoutSecs(u64),
 }
 
-/// The settings that an operator controls. Those that only describe a provider's behaviour, such as the EKS
-/// `eviction_limit` or the GKE `drain_limit`, are deliberately absent. The durations are estimates; the delay exceeds
-/// the slowest deregistration among the load balancer presets.
-const STRATEGY_TUNINGS: [(StrategyGoal, &str, SuggestedValue); 22] = [
-    (StrategyGoal::Pace, "max_unavailable", SuggestedValue::OnlyOne),
-    (StrategyGoal::Pace, "workers_at_once", SuggestedValue::OnlyOne),
-    (StrategyGoal::Pace, "serial", SuggestedValue::OnlyOne),
-    (StrategyGoal::Pace, "parallel", SuggestedValue::OnlyOne),
-    (StrategyGoal::Pace, "concurrency", SuggestedValue::OnlyOne),
-    (StrategyGoal::Pace, "agent_concurrency", SuggestedValue::OnlyOne),
-    (StrategyGoal::Pace, "worker_concurrency", SuggestedValue::OnlyOne),
-    (StrategyGoal::ControlPlanePace, "masters_at_once", SuggestedValue::OnlyOne),
-    (StrategyGoal::ControlPlanePace, "server_concurrency", SuggestedValue::OnlyOne),
+/// The strategy settings that a cluster administrator controls, each with its purpose and suggested value. Settings
+/// that only describe a provider's behaviour, such as the EKS `eviction_limit` or the GKE `drain_limit`, are
+/// deliberately absent. The durations are estimates; the delay exceeds the slowest deregistration among the load
+/// balancer presets.
+const SUGGESTED_STRATEGY_SETTINGS: [(StrategyGoal, &str, SuggestedValue); 22] = [
+    (StrategyGoal::OneWorkerAtATime, "max_unavailable", SuggestedValue::LowerToOne),
+    (StrategyGoal::OneWorkerAtATime, "workers_at_once", SuggestedValue::LowerToOne),
+    (StrategyGoal::OneWorkerAtATime, "serial", SuggestedValue::LowerToOne),
+    (StrategyGoal::OneWorkerAtATime, "parallel", SuggestedValue::LowerToOne),
+    (StrategyGoal::OneWorkerAtATime, "concurrency", SuggestedValue::LowerToOne),
+    (StrategyGoal::OneWorkerAtATime, "agent_concurrency", SuggestedValue::LowerToOne),
+    (StrategyGoal::OneWorkerAtATime, "worker_concurrency", SuggestedValue::LowerToOne),
+    (StrategyGoal::OneControlPlaneNodeAtATime, "masters_at_once", SuggestedValue::LowerToOne),
+    (StrategyGoal::OneControlPlaneNodeAtATime, "server_concurrency", SuggestedValue::LowerToOne),
     (StrategyGoal::Surge, "max_surge", SuggestedValue::AtLeastOne),
-    (StrategyGoal::Patience, "drain_timeout", SuggestedValue::Timeout(3600)),
-    (StrategyGoal::Patience, "node_drain_timeout", SuggestedValue::Timeout(3600)),
-    (StrategyGoal::Evict, "drain", SuggestedValue::Flag(true)),
-    (StrategyGoal::Evict, "drain_nodes", SuggestedValue::Flag(true)),
-    (StrategyGoal::Evict, "respect_pdb", SuggestedValue::Flag(true)),
-    (StrategyGoal::Evict, "cloudonly", SuggestedValue::Flag(false)),
-    (StrategyGoal::Evict, "disable_eviction", SuggestedValue::Flag(false)),
-    (StrategyGoal::Evict, "drain_disable_eviction", SuggestedValue::Flag(false)),
-    (StrategyGoal::Deregister, "post_drain_delay", SuggestedValue::Delay(180)),
-    (StrategyGoal::Deregister, "node_soak_duration", SuggestedValue::Delay(180)),
+    (StrategyGoal::LongerDrainTimeout, "drain_timeout", SuggestedValue::TimeoutSecs(3600)),
+    (StrategyGoal::LongerDrainTimeout, "node_drain_timeout", SuggestedValue::TimeoutSecs(3600)),
+    (StrategyGoal::UseEvictionApi, "drain", SuggestedValue::Flag(true)),
+    (StrategyGoal::UseEvictionApi, "drain_nodes", SuggestedValue::Flag(true)),
+    (StrategyGoal::UseEvictionApi, "respect_pdb", SuggestedValue::Flag(true)),
+    (StrategyGoal::UseEvictionApi, "cloudonly", SuggestedValue::Flag(false)),
+    (StrategyGoal::UseEvictionApi, "disable_eviction", SuggestedValue::Flag(false)),
+    (StrategyGoal::UseEvictionApi, "drain_disable_eviction", SuggestedValue::Flag(false)),
+    (StrategyGoal::PostDrainDelay, "post_drain_delay", SuggestedValue::DelaySecs(180)),
+    (StrategyGoal::PostDrainDelay, "node_soak_duration", SuggestedValue::DelaySecs(180)),
     (StrategyGoal::EmptyDir, "delete_emptydir_data", SuggestedValue::Flag(true)),
     (StrategyGoal::IgnoreDaemonSets, "ignore_daemonsets", SuggestedValue::Flag(true)),
 ];
@@ -76,14 +77,14 @@ impl StrategyGoal {
     fn describe_setting(self, key: &'static str) -> TunableSetting {
         let slower = "the upgrade takes longer";
         let (effect, cost) = match self {
-            StrategyGoal::Pace => ("upgrades one node at a time", slower),
-            StrategyGoal::ControlPlanePace => ("upgrades one control-plane node at a time", slower),
+            StrategyGoal::OneWorkerAtATime => ("upgrades one node at a time", slower),
+            StrategyGoal::OneControlPlaneNodeAtATime => ("upgrades one control-plane node at a time", slower),
             StrategyGoal::Surge => ("adds a node before each drain", "one more node during the upgrade"),
-            StrategyGoal::Patience => ("gives drains more time to wait for PodDisruptionBudgets", slower),
-            StrategyGoal::Evict => {
+            StrategyGoal::LongerDrainTimeout => ("gives drains more time to wait for PodDisruptionBudgets", slower),
+            StrategyGoal::UseEvictionApi => {
                 ("evicts a node's pods within their PodDisruptionBudgets before the node stops", slower)
             }
-            StrategyGoal::Deregister => {
+            StrategyGoal::PostDrainDelay => {
                 ("gives load balancers time to deregister a drained node before it stops", slower)
             }
             StrategyGoal::EmptyDir => (
@@ -95,7 +96,7 @@ impl StrategyGoal {
                 "those pods run until the node stops",
             ),
         };
-        TunableSetting { key, effect, cost, field: "" }
+        TunableSetting { key, effect, cost, manifest_field: "" }
     }
 }
 
@@ -108,14 +109,14 @@ impl ScenarioIndex<'_> {
         let control_plane = |manual: &str| {
             Remedy::manual(manual)
                 .with_standard_changes(three.clone())
-                .with_standard_changes(self.strategy_changes(StrategyGoal::ControlPlanePace))
+                .with_standard_changes(self.strategy_changes(StrategyGoal::OneControlPlaneNodeAtATime))
         };
         match cause {
             Cause::QuorumLost => control_plane(
                 "upgrade one control-plane node at a time, and wait until its etcd member has rejoined. Five members \
                  also tolerate a failure meanwhile. Take an etcd snapshot first",
             ),
-            Cause::NoSpareMember => self.etcd_tolerance_remedy(),
+            Cause::NoSpareEtcdMember => self.etcd_tolerance_remedy(),
             Cause::ApiDown => {
                 control_plane("upgrade one control-plane node at a time, and make the API load balancer check /readyz")
             }
@@ -136,12 +137,12 @@ impl ScenarioIndex<'_> {
             let summary = format!("strategy.{key} = {value}");
             Some(purpose.describe_setting(key).change_to("strategy", value, summary))
         };
-        STRATEGY_TUNINGS.iter().filter(|(of, ..)| *of == purpose).filter_map(change).collect()
+        SUGGESTED_STRATEGY_SETTINGS.iter().filter(|(of, ..)| *of == purpose).filter_map(change).collect()
     }
 
     /// Whether the strategy has the setting `key`, and it amounts to more than one node.
     pub(super) fn is_setting_above_one_node(&self, key: &str) -> bool {
-        self.suggested_value(key, SuggestedValue::OnlyOne).is_some()
+        self.suggested_value(key, SuggestedValue::LowerToOne).is_some()
     }
 
     /// The suggested value as TOML, if the strategy has this setting and does not meet the target yet.
@@ -160,10 +161,10 @@ impl ScenarioIndex<'_> {
             SuggestedValue::Flag(value) => {
                 (matches!(kind, Kind::Bool) && values.flag(key) != value).then(|| value.to_string())
             }
-            SuggestedValue::OnlyOne => (count()?.of_rounding_up(nodes) > 1).then(|| "1".to_owned()),
+            SuggestedValue::LowerToOne => (count()?.of_rounding_up(nodes) > 1).then(|| "1".to_owned()),
             SuggestedValue::AtLeastOne => (count()?.of_rounding_up(nodes) == 0).then(|| "1".to_owned()),
-            SuggestedValue::Delay(seconds) => (span()? < Span::secs(seconds)).then(|| minutes(seconds)),
-            SuggestedValue::Timeout(seconds) => {
+            SuggestedValue::DelaySecs(seconds) => (span()? < Span::secs(seconds)).then(|| minutes(seconds)),
+            SuggestedValue::TimeoutSecs(seconds) => {
                 (!span()?.is_zero() && span()? < Span::secs(seconds)).then(|| minutes(seconds))
             }
         }
@@ -172,13 +173,13 @@ impl ScenarioIndex<'_> {
     /// More nodes in the first pool where the workload may run: enough for all pods during a drain, and at least one.
     pub(crate) fn more_nodes_change(&self, app: Option<AppId>) -> Option<Change> {
         let spec = &self.plan.spec;
-        let allows = |pool| app.is_none_or(|app| self.plan.layout.group_allows(spec, app, Some(pool)));
+        let allows = |pool| app.is_none_or(|app| self.plan.layout.node_group_allows_workload(spec, app, Some(pool)));
         let (_, pool) = spec.pools.entries().find(|(id, pool)| (pool.runs_apps || app.is_some()) && allows(*id))?;
         let shortfall = |requested: &dyn Fn(AppId) -> u32, of_node: &dyn Fn(&crate::world::spec::PoolSpec) -> u32| {
             let pods = spec.apps.entries().map(|(id, app)| u64::from(app.replicas) * u64::from(requested(id)));
             let nodes = spec.pools.iter().filter(|pool| pool.runs_apps);
             let supply: u64 = nodes.map(|pool| u64::from(pool.count) * u64::from(of_node(pool))).sum();
-            let demand = pods.sum::<u64>() * (100 + HEADROOM_PERCENT) / 100;
+            let demand = pods.sum::<u64>() * (100 + NODE_CAPACITY_HEADROOM_PERCENT) / 100;
             demand.saturating_sub(supply).div_ceil(u64::from(of_node(pool)).max(1))
         };
         let cpu = shortfall(&|app| spec.apps[app].cpu, &|pool| pool.cpu);

@@ -8,14 +8,14 @@ pub(super) mod change;
 mod cluster;
 mod network;
 mod operators;
+mod scenario_index;
 mod subnet;
-mod survey;
 mod tolerance;
 mod workload;
 
 pub(super) use cause::Cause;
 pub(super) use change::Change;
-pub(super) use survey::ScenarioIndex;
+pub(super) use scenario_index::ScenarioIndex;
 
 use crate::base::words::listed;
 use crate::world::ids::AppId;
@@ -25,19 +25,19 @@ use cluster::StrategyGoal;
 /// The changes and manual steps that address a root cause.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Remedy {
-    /// Standard practice, which is worth applying even where one simulation does not need it.
-    pub(super) standard: Vec<Change>,
-    /// What to try, in order, if the problem remains. An alternative is kept only if it helps.
+    /// The changes that are standard practice, and so are worth applying even where one simulation does not need them.
+    pub(super) best_practices: Vec<Change>,
+    /// Alternative sets of changes to try, in order, if the problem remains. An alternative is kept only if it helps.
     pub(super) alternatives: Vec<Vec<Change>>,
     /// What to do if no change applies, or why nothing can be done. Whole sentences, starting in lower case.
-    pub(super) manual: String,
+    pub(super) manual_steps: String,
 }
 
 impl Remedy {
     fn with_standard_changes(mut self, changes: impl IntoIterator<Item = Change>) -> Remedy {
         for change in changes {
-            if !self.standard.iter().any(|known| known.setting == change.setting && known.table == change.table) {
-                self.standard.push(change);
+            if !self.best_practices.iter().any(|known| known.setting == change.setting && known.table == change.table) {
+                self.best_practices.push(change);
             }
         }
         self
@@ -56,13 +56,13 @@ impl Remedy {
     }
 
     fn manual(text: impl Into<String>) -> Remedy {
-        Remedy { manual: text.into(), ..Remedy::default() }
+        Remedy { manual_steps: text.into(), ..Remedy::default() }
     }
 
     /// Describes the first fix to try, without a final full stop.
     pub(super) fn summary(&self) -> String {
-        let first = Some(&self.standard).filter(|changes| !changes.is_empty()).or(self.alternatives.first());
-        first.map_or_else(|| self.manual.clone(), summarize_changes)
+        let first = Some(&self.best_practices).filter(|changes| !changes.is_empty()).or(self.alternatives.first());
+        first.map_or_else(|| self.manual_steps.clone(), summarize_changes)
     }
 }
 
@@ -81,7 +81,7 @@ impl ScenarioIndex<'_> {
             return main;
         }
         remedies.fold(main, |all, more| {
-            more.alternatives.into_iter().fold(all.with_standard_changes(more.standard), Remedy::with_alternative)
+            more.alternatives.into_iter().fold(all.with_standard_changes(more.best_practices), Remedy::with_alternative)
         })
     }
 
@@ -95,46 +95,46 @@ impl ScenarioIndex<'_> {
     fn workload_remedy(&self, app: AppId, cause: Cause) -> Remedy {
         let protect = |text: &str| Remedy::manual(text).with_standard_changes(self.missing_protections(app));
         match cause {
-            Cause::SingleReplica | Cause::PdbAllowsNone if self.is_inherent_in_workload_design(app, cause) => {
+            Cause::SingleReplica | Cause::PdbAllowsNoEviction if self.is_inherent_in_workload_design(app, cause) => {
                 self.cannot_scale_remedy(app, cause)
             }
             Cause::SingleReplica => protect("run two replicas on different nodes, with a PodDisruptionBudget"),
-            Cause::PdbAllowsNone => self.blocking_pdb_remedy(app),
-            Cause::NoPdb | Cause::WebhookDown => self.keep_one_ready_remedy(app, cause),
-            Cause::SameNode => self.same_node_remedy(app),
+            Cause::PdbAllowsNoEviction => self.blocking_pdb_remedy(app),
+            Cause::NoPdb | Cause::WebhookDown => self.keep_one_pod_ready_remedy(app, cause),
+            Cause::AllPodsOnOneNode => self.same_node_remedy(app),
             Cause::PdbAwaitsPending | Cause::Unschedulable => self.capacity_remedy(app),
             Cause::DrainTimeout => self.drain_timeout_remedy(app),
             Cause::EmptyDir => Remedy::manual("pass --delete-emptydir-data to `kubectl drain` if the data may be lost")
                 .with_standard_changes(self.strategy_changes(StrategyGoal::EmptyDir)),
             Cause::PdbBypassed => self.bypassed_pdb_remedy(app),
             Cause::NotEvicted => self.undrained_node_remedy(),
-            Cause::NoPreStop | Cause::ShortPreStop | Cause::HookFillsGrace | Cause::SidecarFirst => {
+            Cause::NoPreStop | Cause::ShortPreStop | Cause::PreStopUsesUpGracePeriod | Cause::SidecarStopsFirst => {
                 self.early_exit_remedy(app)
             }
             Cause::CutConnections | Cause::IgnoresSigterm => self.cut_connections_remedy(app),
-            Cause::NoReadiness => {
+            Cause::NoReadinessProbe => {
                 protect("add a readiness probe").with_standard_changes(self.readiness_probe_change(app))
             }
-            Cause::NodeInPath | Cause::DaemonSetPod => self.transit_node_failure_remedy(app, cause),
-            Cause::NoTargets => self.no_targets_remedy(app),
+            Cause::TransitNodeDown | Cause::DaemonSetPod => self.transit_node_failure_remedy(app, cause),
+            Cause::NoLoadBalancerTargets => self.no_targets_remedy(app),
             Cause::Overload => protect("run more replicas, or drain fewer nodes at a time")
                 .with_alternative(self.one_more_replica_changes(app))
-                .with_each_as_alternative(self.strategy_changes(StrategyGoal::Pace)),
+                .with_each_as_alternative(self.strategy_changes(StrategyGoal::OneWorkerAtATime)),
             Cause::ShortLameduck => self.short_lameduck_remedy(app),
             Cause::StaleDnsConntrack => self.stale_conntrack_remedy(app),
             Cause::CachedAddresses => self.cached_addresses_remedy(app),
-            Cause::AnnouncedWithoutPod | Cause::AddressFollowsPod => self.vip_with_local_policy_remedy(app),
-            Cause::EarlyFailBack => self.early_fail_back_remedy(app),
-            Cause::AddressFailover => self.address_failover_remedy(app),
+            Cause::L2AnnouncedWithoutPod | Cause::L2MovesAfterPodExit => self.vip_with_local_policy_remedy(app),
+            Cause::L2EarlyFailback => self.early_vip_return_remedy(app),
+            Cause::L2Failover => self.address_failover_remedy(app),
             Cause::NoSpareReplica => self.spare_replica_remedy(app),
             Cause::SlowEndpointUpdate => self.longer_pre_stop_remedy(app),
-            Cause::StrandedKubelets => self.api_failover_remedy(),
+            Cause::KubeletsOnFailedApiServer => self.api_failover_remedy(),
             Cause::SlowRecovery => self.slow_recovery_remedy(app),
-            Cause::NoSpareMember => self.etcd_tolerance_remedy(),
+            Cause::NoSpareEtcdMember => self.etcd_tolerance_remedy(),
             Cause::EvictionDenied
             | Cause::OperatorPdbLeader
             | Cause::OperatorPdbWaits
-            | Cause::LastCopy
+            | Cause::LastVolumeCopy
             | Cause::QuorumTooSmall
             | Cause::QuorumUnprotected
             | Cause::ReadyBeforeInSync
@@ -150,7 +150,7 @@ impl ScenarioIndex<'_> {
             | Cause::LocalVolume
             | Cause::NeverReady
             | Cause::EarlyReadiness
-            | Cause::Dns
+            | Cause::DnsResolutionFailure
             | Cause::BadVersion
             | Cause::QuorumLost
             | Cause::VersionSkew
@@ -178,15 +178,15 @@ impl ScenarioIndex<'_> {
     /// The remedy for a drain that times out.
     fn drain_timeout_remedy(&self, app: AppId) -> Remedy {
         Remedy::manual("spread the pods across nodes, or allow more evictions at a time")
-            .with_each_as_alternative(self.strategy_changes(StrategyGoal::Patience))
+            .with_each_as_alternative(self.strategy_changes(StrategyGoal::LongerDrainTimeout))
             .with_alternative(self.node_spread_change(app))
     }
 
     /// The remedy for pods that are deleted despite their PodDisruptionBudget.
     fn bypassed_pdb_remedy(&self, app: AppId) -> Remedy {
         Remedy::manual("drain nodes through the Eviction API, and give replacement pods time and capacity")
-            .with_each_as_alternative(self.strategy_changes(StrategyGoal::Evict))
-            .with_each_as_alternative(self.strategy_changes(StrategyGoal::Patience))
+            .with_each_as_alternative(self.strategy_changes(StrategyGoal::UseEvictionApi))
+            .with_each_as_alternative(self.strategy_changes(StrategyGoal::LongerDrainTimeout))
             .with_each_as_alternative(
                 self.strategy_changes(StrategyGoal::Surge).into_iter().chain(self.more_nodes_change(Some(app))),
             )
@@ -197,12 +197,12 @@ impl ScenarioIndex<'_> {
         Remedy::manual(
             "use a strategy that drains each node before it stops. Only client retries can hide a sudden failure",
         )
-        .with_each_as_alternative(self.strategy_changes(StrategyGoal::Evict))
-        .with_each_as_alternative(self.strategy_changes(StrategyGoal::Patience))
+        .with_each_as_alternative(self.strategy_changes(StrategyGoal::UseEvictionApi))
+        .with_each_as_alternative(self.strategy_changes(StrategyGoal::LongerDrainTimeout))
     }
 
     /// The remedy for a workload whose pods are all evicted at the same time.
-    fn keep_one_ready_remedy(&self, app: AppId, cause: Cause) -> Remedy {
+    fn keep_one_pod_ready_remedy(&self, app: AppId, cause: Cause) -> Remedy {
         // Without a scale subresource, only an integer minAvailable works.
         if cause == Cause::NoPdb && self.app(app).keeper != Keeper::Controller {
             let least = self.app(app).replicas.saturating_sub(1);
@@ -212,7 +212,7 @@ impl ScenarioIndex<'_> {
             .with_standard_changes(self.missing_protections(app))
             .with_standard_changes(self.replicas_and_pdb_changes(app))
             .with_each_as_alternative(self.shared_pdb_limit_changes(app))
-            .with_each_as_alternative(self.strategy_changes(StrategyGoal::Pace))
+            .with_each_as_alternative(self.strategy_changes(StrategyGoal::OneWorkerAtATime))
     }
 }
 
@@ -238,7 +238,7 @@ const MANUAL_FIXES: &[(Cause, &str)] = &[
     (Cause::NeverReady, "check the pods' image, probes and API versions; a new pod must become Ready on a new node"),
     (Cause::EarlyReadiness, "use a readiness probe that passes only once the application can serve"),
     (
-        Cause::Dns,
+        Cause::DnsResolutionFailure,
         "run two or more cluster DNS pods on different nodes with a PodDisruptionBudget, and enable NodeLocal DNSCache",
     ),
     (Cause::BadVersion, "release the new version as a canary, and abort if its analysis fails"),

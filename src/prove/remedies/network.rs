@@ -2,7 +2,7 @@
 
 use super::change::{self, Change};
 use super::cluster::StrategyGoal;
-use super::workload::{SLEEP_MARGIN_S, seconds_rounded_up, seconds_with_article};
+use super::workload::{PRE_STOP_SLEEP_MARGIN_S, format_seconds_with_a_or_an, seconds_rounded_up};
 use super::{Cause, Remedy, ScenarioIndex};
 use crate::base::Span;
 use crate::observe::harm::FailureSymptom;
@@ -16,11 +16,11 @@ const LAMEDUCK_MIN_S: u64 = 5;
 /// lameduck period for the endpoint update. An estimate.
 const DNS_PROBE_PERIOD: Span = Span::secs(2);
 /// The longest address cache interval that a preStop sleep should bridge. An estimate.
-const BRIDGED_CACHE_INTERVAL_MAX: Span = Span::mins(2);
+const MAX_ADDRESS_CACHE_TTL_FOR_PRE_STOP: Span = Span::mins(2);
 
 impl ScenarioIndex<'_> {
     pub(crate) fn is_cluster_dns(&self, app: AppId) -> bool {
-        self.plan.layout.network.dns.contains(&app)
+        self.plan.layout.network.dns_apps.contains(&app)
     }
 
     pub(crate) fn vip_announcement(&self, app: AppId) -> Option<&L2Announcement> {
@@ -38,7 +38,8 @@ impl ScenarioIndex<'_> {
 
     /// Whether a node without a pod of the workload can announce its address, and then drops all of its traffic.
     pub(crate) fn can_podless_node_announce_vip(&self, app: AppId) -> bool {
-        let ignores_endpoints = self.vip_announcement(app).is_some_and(|announcement| !announcement.follows_endpoints);
+        let ignores_endpoints =
+            self.vip_announcement(app).is_some_and(|announcement| !announcement.requires_local_endpoint);
         ignores_endpoints && self.has_local_traffic_policy(app) && !self.app(app).is_daemon()
     }
 
@@ -49,20 +50,21 @@ impl ScenarioIndex<'_> {
 
     /// The cause of a symptom, if the workload's role in cluster networking explains it.
     pub(crate) fn network_cause(&self, app: AppId, symptom: FailureSymptom) -> Option<Cause> {
-        let is_early_exit = matches!(symptom, FailureSymptom::Stopped | FailureSymptom::Cut);
+        let is_early_exit = matches!(symptom, FailureSymptom::DeletedPodStopped | FailureSymptom::ConnectionsClosed);
         let spec = self.app(app);
         if is_early_exit && self.is_cluster_dns(app) && spec.pre_stop.is_zero() && !spec.is_daemon() {
             return Some(Cause::ShortLameduck);
         }
-        let follows_endpoints = self.vip_announcement(app)?.follows_endpoints && self.has_local_traffic_policy(app);
+        let follows_endpoints =
+            self.vip_announcement(app)?.requires_local_endpoint && self.has_local_traffic_policy(app);
         [
             (
-                symptom == FailureSymptom::InTransit && self.can_podless_node_announce_vip(app),
-                Cause::AnnouncedWithoutPod,
+                symptom == FailureSymptom::NodeOrLoadBalancer && self.can_podless_node_announce_vip(app),
+                Cause::L2AnnouncedWithoutPod,
             ),
-            (symptom == FailureSymptom::InTransit, Cause::AddressFailover),
-            (symptom == FailureSymptom::NoTargets, Cause::EarlyFailBack),
-            (is_early_exit && follows_endpoints && !spec.is_daemon(), Cause::AddressFollowsPod),
+            (symptom == FailureSymptom::NodeOrLoadBalancer, Cause::L2Failover),
+            (symptom == FailureSymptom::NoHealthyTargets, Cause::L2EarlyFailback),
+            (is_early_exit && follows_endpoints && !spec.is_daemon(), Cause::L2MovesAfterPodExit),
         ]
         .into_iter()
         .find_map(|(applies, cause)| applies.then_some(cause))
@@ -75,13 +77,13 @@ impl ScenarioIndex<'_> {
             return Vec::new();
         }
         let timed = |setting, seconds: u64, noun| {
-            let summary = format!("{} {noun}", seconds_with_article(seconds));
+            let summary = format!("{} {noun}", format_seconds_with_a_or_an(seconds));
             self.workload_change(app, setting, format!("\"{seconds}s\""), summary)
         };
         let grace = seconds_rounded_up(self.app(app).pre_stop) + seconds + LAMEDUCK_MIN_S;
         let longer_grace =
             (self.app(app).grace < Span::secs(grace)).then(|| timed(change::GRACE_PERIOD, grace, "grace period"));
-        [timed(change::LAMEDUCK, seconds, "lameduck period")].into_iter().chain(longer_grace).collect()
+        [timed(change::COREDNS_LAMEDUCK_SETTING, seconds, "lameduck period")].into_iter().chain(longer_grace).collect()
     }
 
     /// The remedy for a DNS pod that exits while kube-proxy still routes queries to it.
@@ -105,8 +107,12 @@ impl ScenarioIndex<'_> {
         let seconds = seconds_rounded_up(DNS_PROBE_PERIOD);
         let summary = format!("periodSeconds: {seconds} in the readiness probe");
         let period = self.workload_change(app, change::READINESS_PERIOD, format!("\"{seconds}s\""), summary);
-        let threshold =
-            self.workload_change(app, change::READINESS_FAILURES, 1, "failureThreshold: 1 in the readiness probe");
+        let threshold = self.workload_change(
+            app,
+            change::READINESS_FAILURE_THRESHOLD_SETTING,
+            1,
+            "failureThreshold: 1 in the readiness probe",
+        );
         remedy
             .with_standard_changes((probe.period > DNS_PROBE_PERIOD).then_some(period))
             .with_standard_changes((probe.failures > 1).then_some(threshold))
@@ -116,8 +122,10 @@ impl ScenarioIndex<'_> {
     /// The remedy for clients whose cached pod addresses all stop answering. A pod that keeps serving for one cache
     /// interval after it has left DNS outlasts every cached copy of its address.
     pub(super) fn cached_addresses_remedy(&self, app: AppId) -> Remedy {
-        let interval = self.address_cache_interval(app).filter(|interval| *interval <= BRIDGED_CACHE_INTERVAL_MAX);
-        let sleep = interval.map(|interval| (seconds_rounded_up(interval) + SLEEP_MARGIN_S).next_multiple_of(5));
+        let interval =
+            self.address_cache_interval(app).filter(|interval| *interval <= MAX_ADDRESS_CACHE_TTL_FOR_PRE_STOP);
+        let sleep =
+            interval.map(|interval| (seconds_rounded_up(interval) + PRE_STOP_SLEEP_MARGIN_S).next_multiple_of(5));
         Remedy::manual("make clients look up the pods more often, or call them through a Service with a cluster IP")
             .with_standard_changes(sleep.into_iter().flat_map(|seconds| self.pre_stop_changes(app, seconds)))
             .with_standard_changes(self.missing_protections(app))
@@ -131,22 +139,22 @@ impl ScenarioIndex<'_> {
     }
 
     /// The remedy for an address that returns to a restarted node before that node has a pod network.
-    pub(super) fn early_fail_back_remedy(&self, app: AppId) -> Remedy {
+    pub(super) fn early_vip_return_remedy(&self, app: AppId) -> Remedy {
         let summary = "a speaker that waits for the pod network (MetalLB 0.13.10 or later)";
         let is_early = self.vip_announcement(app).is_some_and(|announcement| !announcement.waits_for_network);
         Remedy::manual("keep a speaker running on at least one other node that has a pod network")
             .with_standard_changes(
-                is_early.then(|| self.workload_change(app, change::WAITS_FOR_NETWORK, true, summary)),
+                is_early.then(|| self.workload_change(app, change::VIP_WAITS_FOR_NETWORK_SETTING, true, summary)),
             )
     }
 
     /// The remedy for the requests that are lost whenever an announced address moves to another node.
     pub(super) fn address_failover_remedy(&self, app: AppId) -> Remedy {
-        let accept = crate::sim::findings::ACCEPT;
+        let accept = crate::sim::findings::ACCEPT_OUTAGE_ADVICE;
         let honors_label = self.vip_announcement(app).is_some_and(|announcement| announcement.honors_exclude_label);
         Remedy::manual(format!("announce the address from several nodes with BGP or a load balancer, or {accept}"))
             .with_each_as_alternative(
-                self.strategy_changes(StrategyGoal::Deregister).into_iter().filter(|_| honors_label),
+                self.strategy_changes(StrategyGoal::PostDrainDelay).into_iter().filter(|_| honors_label),
             )
     }
 }

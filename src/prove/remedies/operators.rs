@@ -9,17 +9,19 @@ use crate::world::spec::{
     CustomResource, EvictionAnswer, LastCopyPolicy, OperatorPdb, ReplicatedApp, ServiceRole, worst_case_time,
 };
 
-/// How many times the simulated catch-up or leader change a suggested delay covers, because neither is known exactly.
-/// An estimate.
-const SAFETY_FACTOR: u64 = 2;
+/// The factor between a suggested delay and the simulated catch-up or leader change time, neither of which is known
+/// exactly. An estimate.
+const SUGGESTED_DELAY_SAFETY_FACTOR: u64 = 2;
 /// The shortest delay to suggest, in seconds. An estimate that covers start-up and endpoint updates.
-const MIN_DELAY_S: u64 = 30;
-/// The fewest voters or copies with which one can be down while a majority is left.
-const MEMBERS_MIN: u32 = 3;
+const MIN_SUGGESTED_DELAY_S: u64 = 30;
+/// The minimum number of voters or data copies that leaves a majority when one is down.
+const MIN_REPLICATED_APP_MEMBERS: u32 = 3;
 
 /// A delay that safely outlasts `time`, in seconds and rounded up to a multiple of 10.
 fn delay_secs_safely_exceeding(time: Span) -> u64 {
-    (time.as_nanos().div_ceil(Span::secs(1).as_nanos()) * SAFETY_FACTOR).max(MIN_DELAY_S).next_multiple_of(10)
+    (time.as_nanos().div_ceil(Span::secs(1).as_nanos()) * SUGGESTED_DELAY_SAFETY_FACTOR)
+        .max(MIN_SUGGESTED_DELAY_S)
+        .next_multiple_of(10)
 }
 
 impl<'p> ScenarioIndex<'p> {
@@ -47,14 +49,14 @@ impl<'p> ScenarioIndex<'p> {
     }
 
     /// Whether the workload's clients are unaffected by how one of its pods stops, or would be affected regardless.
-    pub(crate) fn is_shutdown_moot_for_clients(&self, app: AppId) -> bool {
+    pub(crate) fn is_pod_shutdown_irrelevant_to_clients(&self, app: AppId) -> bool {
         self.replicated_application(app)
-            .is_some_and(|it| !it.client_retry.is_zero() || it.service_role() == ServiceRole::Leader)
+            .is_some_and(|it| !it.client_retry_period.is_zero() || it.service_role() == ServiceRole::Leader)
     }
 
     /// The remedy for a cause that concerns a replicated application or its operator.
     pub(super) fn operator_remedy(&self, app: AppId, cause: Cause) -> Remedy {
-        let patience = || self.strategy_changes(StrategyGoal::Patience);
+        let patience = || self.strategy_changes(StrategyGoal::LongerDrainTimeout);
         let Some(application) = self.replicated_application(app).filter(|_| cause != Cause::EvictionDenied) else {
             return self.denied_eviction_remedy(app);
         };
@@ -63,8 +65,8 @@ impl<'p> ScenarioIndex<'p> {
             Remedy::manual("run a second member that can take over, or turn off the operator's PodDisruptionBudgets")
                 .with_standard_changes([self.workload_change(app, change::REPLICAS, 2, "2 replicas")])
                 .with_alternative([self.workload_change(application.app, change::OPERATOR_PDB, "\"none\"", no_pdb)])
-        } else if cause == Cause::LastCopy {
-            self.last_copy_remedy(application).with_each_as_alternative(patience())
+        } else if cause == Cause::LastVolumeCopy {
+            self.last_volume_copy_remedy(application).with_each_as_alternative(patience())
         } else if cause == Cause::QuorumTooSmall {
             self.small_quorum_remedy(application)
         } else if cause == Cause::QuorumUnprotected {
@@ -74,36 +76,51 @@ impl<'p> ScenarioIndex<'p> {
                 .with_standard_changes(
                     application.members.iter().map(|app| self.readiness_delay_change(*app, application)),
                 )
-                .with_standard_changes(self.unprotected_quorum_remedy(application).standard)
+                .with_standard_changes(self.unprotected_quorum_remedy(application).best_practices)
         } else if cause == Cause::LeaderChange {
             Remedy::manual("make clients retry until a new leader serves, or plan for a short outage and accept it")
-                .with_alternative(self.longer_client_retry(application))
+                .with_alternative(self.longer_client_retry_change(application))
         } else {
             Remedy::manual("give drains time to wait for the operator, and restore any member that is out of sync")
                 .with_each_as_alternative(patience())
-                .with_each_as_alternative(self.strategy_changes(StrategyGoal::Pace))
+                .with_each_as_alternative(self.strategy_changes(StrategyGoal::OneWorkerAtATime))
         }
     }
 
-    fn last_copy_remedy(&self, application: &ReplicatedApp) -> Remedy {
+    fn last_volume_copy_remedy(&self, application: &ReplicatedApp) -> Remedy {
         let (app, copies) = (application.app, application.copy_count(&self.plan.spec));
-        let more =
-            self.workload_change(app, change::COPIES, MEMBERS_MIN, format!("{MEMBERS_MIN} copies of each volume"));
-        let moves = self.workload_change(app, change::LAST_COPY, "\"move\"", "moving only the last copy off a node");
+        let more = self.workload_change(
+            app,
+            change::DATA_COPIES_SETTING,
+            MIN_REPLICATED_APP_MEMBERS,
+            format!("{MIN_REPLICATED_APP_MEMBERS} copies of each volume"),
+        );
+        let moves = self.workload_change(
+            app,
+            change::LAST_COPY_POLICY_SETTING,
+            "\"move\"",
+            "moving only the last copy off a node",
+        );
         Remedy::manual("keep a healthy copy of each volume on a node that is not being drained")
             .with_standard_changes((copies < 2).then_some(more))
             .with_alternative((application.pdb != OperatorPdb::PerNode(LastCopyPolicy::Move)).then_some(moves))
-            .with_each_as_alternative(self.strategy_changes(StrategyGoal::Pace))
+            .with_each_as_alternative(self.strategy_changes(StrategyGoal::OneWorkerAtATime))
     }
 
     fn small_quorum_remedy(&self, application: &ReplicatedApp) -> Remedy {
         let spec = &self.plan.spec;
-        let copies = (application.min_in_sync + 1).max(MEMBERS_MIN);
+        let copies = (application.min_in_sync + 1).max(MIN_REPLICATED_APP_MEMBERS);
         let lacks_copies = application.tolerated_copy_failures(spec) == Some(0) || application.node_storage.is_some();
-        let more_copies = (lacks_copies && application.copies.is_some_and(|old| old < copies)).then(|| {
-            self.workload_change(application.app, change::COPIES, copies, format!("{copies} copies of the data"))
+        let more_copies = (lacks_copies && application.replication_factor.is_some_and(|old| old < copies)).then(|| {
+            self.workload_change(
+                application.app,
+                change::DATA_COPIES_SETTING,
+                copies,
+                format!("{copies} copies of the data"),
+            )
         });
-        // Only an operator also changes the membership; more replicas of a plain StatefulSet may not join.
+        // Suggest more replicas only if an operator manages the membership: new pods of a plain StatefulSet may not
+        // join.
         let grow = |workloads: &[AppId], members: u32| match *workloads {
             [app]
                 if self.managing_custom_resource(app).is_some()
@@ -117,7 +134,7 @@ impl<'p> ScenarioIndex<'p> {
         Remedy::manual("run enough members and copies that one can be down, usually three")
             .with_standard_changes(more_copies)
             .with_standard_changes(grow(&application.members, copies).filter(|_| lacks_copies))
-            .with_standard_changes(grow(&application.voters, MEMBERS_MIN))
+            .with_standard_changes(grow(&application.voters, MIN_REPLICATED_APP_MEMBERS))
     }
 
     fn unprotected_quorum_remedy(&self, application: &ReplicatedApp) -> Remedy {
@@ -133,41 +150,49 @@ impl<'p> ScenarioIndex<'p> {
         Remedy::manual("select all members with one PodDisruptionBudget that has maxUnavailable: 1")
             .with_standard_changes(own.filter(|_| allows_several && !self.app(app).is_daemon()))
             .with_standard_changes(self.shared_pdb_limit_changes(app))
-            .with_each_as_alternative(self.strategy_changes(StrategyGoal::Pace))
+            .with_each_as_alternative(self.strategy_changes(StrategyGoal::OneWorkerAtATime))
     }
 
     fn readiness_delay_change(&self, app: AppId, application: &ReplicatedApp) -> Change {
         let spec = self.app(app);
         let seconds =
-            delay_secs_safely_exceeding(worst_case_time(&application.catch_up) + worst_case_time(&spec.start_up));
+            delay_secs_safely_exceeding(worst_case_time(&application.catch_up_time) + worst_case_time(&spec.start_up));
         let summary = format!("a readiness delay of {seconds} s, longer than the catch-up");
         match spec.readiness {
             Some(_) => self.workload_change(app, change::READINESS_DELAY, format!("\"{seconds}s\""), summary),
-            None => {
-                self.workload_change(app, change::READINESS, format!("{{ initial_delay = \"{seconds}s\" }}"), summary)
-            }
+            None => self.workload_change(
+                app,
+                change::READINESS_PROBE_SETTING,
+                format!("{{ initial_delay = \"{seconds}s\" }}"),
+                summary,
+            ),
         }
     }
 
-    fn longer_client_retry(&self, application: &ReplicatedApp) -> Option<Change> {
+    fn longer_client_retry_change(&self, application: &ReplicatedApp) -> Option<Change> {
         let leader = application.leader.as_ref()?;
         let seconds = delay_secs_safely_exceeding(
             worst_case_time(&leader.switchover_time).max(worst_case_time(&leader.failover_time)),
         );
         let summary = format!("clients that retry for {seconds} s (a change to the applications that call it)");
-        (application.client_retry < Span::secs(seconds))
+        (application.client_retry_period < Span::secs(seconds))
             .then(|| self.workload_change(application.app, change::CLIENT_RETRY, format!("\"{seconds}s\""), summary))
     }
 
     /// The remedy for the workload `app`, which serves a webhook that denies evictions.
     fn denied_eviction_remedy(&self, app: AppId) -> Remedy {
         let hooks = self.plan.layout.operators.eviction_hooks.iter();
-        let denying = hooks.filter(|hook| hook.answer != EvictionAnswer::Allow);
+        let denying = hooks.filter(|hook| hook.response != EvictionAnswer::Allow);
         let changes = denying.filter_map(|hook| {
             let webhook = Some(&self.plan.spec.webhooks[hook.webhook]).filter(|webhook| webhook.app == app)?;
-            let field = if hook.field.is_empty() { String::new() } else { format!(" ({})", hook.field) };
+            let field =
+                if hook.admit_setting.is_empty() { String::new() } else { format!(" ({})", hook.admit_setting) };
             let summary = format!("a webhook that admits evictions{field}");
-            Some(change::EVICTION_ANSWER.change_to(&format!("webhook.{}", webhook.name), "\"allow\"", summary))
+            Some(change::EVICTION_RESPONSE_SETTING.change_to(
+                &format!("webhook.{}", webhook.name),
+                "\"allow\"",
+                summary,
+            ))
         });
         Remedy::manual("make the webhook admit evictions, or use an upgrade tool that retries a denied eviction")
             .with_alternative(changes)
@@ -183,18 +208,18 @@ impl<'p> ScenarioIndex<'p> {
             changes.into_iter().filter_map(|change| self.as_operator_change(app, change)).collect()
         };
         let manual = match self.managing_custom_resource(app) {
-            Some(resource) if !remedy.manual.ends_with(crate::sim::findings::ACCEPT) => format!(
+            Some(resource) if !remedy.manual_steps.ends_with(crate::sim::findings::ACCEPT_OUTAGE_ADVICE) => format!(
                 "{}. Configure the workload through {}, because its operator undoes other edits",
-                remedy.manual, resource.name
+                remedy.manual_steps, resource.name
             ),
-            Some(_) | None => remedy.manual,
+            Some(_) | None => remedy.manual_steps,
         };
-        let restricted = Remedy::manual(manual).with_standard_changes(restrict(remedy.standard));
+        let restricted = Remedy::manual(manual).with_standard_changes(restrict(remedy.best_practices));
         remedy.alternatives.into_iter().map(restrict).fold(restricted, Remedy::with_alternative)
     }
 
     fn as_operator_change(&self, app: AppId, change: Change) -> Option<Change> {
-        let is_pdb = [change::PDB, change::SHARED_PDB].contains(&change.setting);
+        let is_pdb = [change::PDB_SETTING, change::SHARED_PDB_SETTING].contains(&change.setting);
         if is_pdb && self.has_operator_pdb(app) {
             return None;
         }
@@ -202,8 +227,12 @@ impl<'p> ScenarioIndex<'p> {
         let changed = peers.find(|peer| change.workload() == Some(&self.app(*peer).name)).unwrap_or(app);
         let is_own = is_pdb || change.workload().is_some() && change.setting != change::CLIENT_RETRY;
         let Some(resource) = self.managing_custom_resource(changed).filter(|_| is_own) else { return Some(change) };
-        let field = resource.fields.get(if is_pdb { change::PDB.key } else { change.setting.key })?;
+        let field = resource.fields.get(if is_pdb { change::PDB_SETTING.key } else { change.setting.key })?;
         let summary = format!("{} ({})", change.summary, resource.describe_field(field));
-        Some(Change { setting: TunableSetting { field: change::RESOURCE_FIELD, ..change.setting }, summary, ..change })
+        Some(Change {
+            setting: TunableSetting { manifest_field: change::CUSTOM_RESOURCE_FIELD_PLACEHOLDER, ..change.setting },
+            summary,
+            ..change
+        })
     }
 }

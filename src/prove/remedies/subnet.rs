@@ -5,26 +5,27 @@ use super::{Remedy, ScenarioIndex};
 use crate::world::spec::Subnet;
 
 /// The addresses that AWS and Azure reserve in every subnet.
-const RESERVED_ADDRESSES: u64 = 5;
+const RESERVED_ADDRESSES_PER_SUBNET: u64 = 5;
 /// How many sizes of a subnet to try, each twice the previous one. Estimate: enough for EKS, which can add six nodes to
 /// a group of one.
-const SIZES_TO_TRY: u32 = 3;
+const SUBNET_SIZES_TO_TRY: u32 = 3;
 
-const ADDRESSES: TunableSetting = TunableSetting {
+const SUBNET_SIZE_SETTING: TunableSetting = TunableSetting {
     key: "addresses",
     effect: "gives the nodes that the upgrade adds their IP addresses",
     cost: "the node pools may have to be recreated in the larger subnet",
-    field: "",
+    manifest_field: "",
 };
-const SMALLER_SURGE: TunableSetting = TunableSetting {
+const MAX_SURGE_SETTING: TunableSetting = TunableSetting {
     key: "max_surge",
     effect: "adds only as many nodes as the subnet has IP addresses for",
     cost: "the upgrade takes longer",
-    field: "",
+    manifest_field: "",
 };
 
 impl ScenarioIndex<'_> {
-    /// Tries a smaller surge if one more node fits, and then larger sizes of the fullest subnet.
+    /// The remedy for a subnet that runs out of IP addresses: a smaller surge if one more node fits, and then larger
+    /// sizes of the fullest subnet.
     pub(super) fn full_subnet_remedy(&self) -> Remedy {
         let spare_nodes = |subnet: &Subnet| {
             subnet.addresses.saturating_sub(subnet.addresses_used_at_start(&self.plan.spec))
@@ -32,8 +33,8 @@ impl ScenarioIndex<'_> {
         };
         let fullest = self.plan.layout.subnets.iter().min_by_key(|subnet| spare_nodes(subnet));
         let one_node_fits = fullest.is_some_and(|subnet| spare_nodes(subnet) > 0);
-        let smaller_surge = (one_node_fits && self.is_setting_above_one_node(SMALLER_SURGE.key))
-            .then(|| SMALLER_SURGE.change_to("strategy", 1, "strategy.max_surge = 1"));
+        let smaller_surge = (one_node_fits && self.is_setting_above_one_node(MAX_SURGE_SETTING.key))
+            .then(|| MAX_SURGE_SETTING.change_to("strategy", 1, "strategy.max_surge = 1"));
         Remedy::manual("enlarge the subnet, lower the maximum number of pods per node, or upgrade without surge nodes")
             .with_alternative(smaller_surge)
             .with_each_as_alternative(fullest.into_iter().flat_map(|subnet| self.larger_cidr_changes(subnet)))
@@ -41,15 +42,19 @@ impl ScenarioIndex<'_> {
 
     /// The next larger CIDR blocks that have room for another node.
     fn larger_cidr_changes(&self, subnet: &Subnet) -> Vec<Change> {
-        // A pod range has no reserved addresses, so its size is a power of two.
-        let reserved = if subnet.addresses.is_power_of_two() { 0 } else { RESERVED_ADDRESSES };
+        // Treat a subnet whose size is a power of two as a pod range, which has no reserved addresses.
+        let reserved = if subnet.addresses.is_power_of_two() { 0 } else { RESERVED_ADDRESSES_PER_SUBNET };
         let needed = subnet.addresses_used_at_start(&self.plan.spec).saturating_add(subnet.max_addresses_per_node());
         let least = needed.max(subnet.addresses + 1).saturating_add(reserved);
         let change = |host_bits: u32| {
             let (addresses, prefix) = ((1_u64 << host_bits) - reserved, u32::BITS - host_bits);
             let summary = format!("a /{prefix} for subnet {} ({addresses} addresses)", subnet.name);
-            ADDRESSES.change_to(&format!("subnet.{}", subnet.name), addresses, summary)
+            SUBNET_SIZE_SETTING.change_to(&format!("subnet.{}", subnet.name), addresses, summary)
         };
-        (0..=u32::BITS).filter(|host_bits| 1 << host_bits >= least).take(SIZES_TO_TRY as usize).map(change).collect()
+        (0..=u32::BITS)
+            .filter(|host_bits| 1 << host_bits >= least)
+            .take(SUBNET_SIZES_TO_TRY as usize)
+            .map(change)
+            .collect()
     }
 }

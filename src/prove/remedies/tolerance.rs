@@ -21,7 +21,7 @@ impl ScenarioIndex<'_> {
         let manual = "upgrade one control-plane node at a time, and check that all etcd members are healthy first";
         Remedy::manual(manual)
             .with_standard_changes(self.five_control_planes_change())
-            .with_standard_changes(self.strategy_changes(StrategyGoal::ControlPlanePace))
+            .with_standard_changes(self.strategy_changes(StrategyGoal::OneControlPlaneNodeAtATime))
     }
 
     /// The remedy for a workload whose last pods fail while a drain has removed another pod.
@@ -32,7 +32,7 @@ impl ScenarioIndex<'_> {
             .with_standard_changes(self.missing_protections(app))
             .with_alternative(self.node_spread_change(app))
             .with_alternative(self.zone_spread_change(app))
-            .with_each_as_alternative(self.strategy_changes(StrategyGoal::Pace))
+            .with_each_as_alternative(self.strategy_changes(StrategyGoal::OneWorkerAtATime))
             .with_each_as_alternative(self.strategy_changes(StrategyGoal::Surge))
             .with_alternative(self.one_more_replica_changes(app))
     }
@@ -49,8 +49,8 @@ impl ScenarioIndex<'_> {
     pub(super) fn slow_recovery_remedy(&self, app: AppId) -> Remedy {
         Remedy::manual("keep the Kubernetes API available throughout the upgrade, and upgrade fewer nodes at a time")
             .with_alternative(self.five_control_planes_change())
-            .with_each_as_alternative(self.strategy_changes(StrategyGoal::ControlPlanePace))
-            .with_each_as_alternative(self.strategy_changes(StrategyGoal::Pace))
+            .with_each_as_alternative(self.strategy_changes(StrategyGoal::OneControlPlaneNodeAtATime))
+            .with_each_as_alternative(self.strategy_changes(StrategyGoal::OneWorkerAtATime))
             .with_alternative(self.one_more_replica_changes(app))
     }
 
@@ -65,7 +65,11 @@ impl ScenarioIndex<'_> {
             "\"readyz\"",
             "/readyz as the API load balancer's health check",
         );
-        let cut = change::API_ON_DOWN.change_to("cluster", "\"cut\"", "closing connections to unhealthy API servers");
+        let cut = change::API_LOAD_BALANCER_ON_DOWN_SETTING.change_to(
+            "cluster",
+            "\"cut\"",
+            "closing connections to unhealthy API servers",
+        );
         Remedy::manual("make the API load balancer check /readyz often, and close connections to unhealthy API servers")
             .with_standard_changes((plane.load_balancer.check != HealthCheck::Readyz).then_some(check))
             .with_standard_changes((plane.load_balancer.on_down == OnDown::Keep).then_some(cut))
@@ -83,6 +87,7 @@ impl ScenarioIndex<'_> {
         let spec = self.app(app);
         let has_zones = self.plan.spec.pools.iter().any(|pool| pool.runs_apps && pool.zones > 1);
         let applies = has_zones && !spec.is_daemon() && !matches!(spec.spread, Spread::Zones(_) | Spread::OnePerHost);
-        applies.then(|| self.workload_change(app, change::SPREAD, "\"zones\"", "spreading across zones"))
+        applies
+            .then(|| self.workload_change(app, change::TOPOLOGY_SPREAD_SETTING, "\"zones\"", "spreading across zones"))
     }
 }

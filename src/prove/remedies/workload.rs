@@ -12,14 +12,14 @@ use crate::world::spec::{BudgetSpec, ExternalPolicy, Keeper, OnSigterm, Spread, 
 
 /// The preStop sleep beyond a load balancer's known delay, in seconds. Endpoint updates take about 1 s in a healthy
 /// cluster; the rest is a margin for a busy control plane. An estimate.
-pub(super) const SLEEP_MARGIN_S: u64 = 10;
+pub(super) const PRE_STOP_SLEEP_MARGIN_S: u64 = 10;
 /// The longest preStop sleep to try when the computed sleep is not enough, in seconds. An estimate.
-const MAX_TRIED_SLEEP_S: u64 = 60;
+const MAX_TRIED_PRE_STOP_SLEEP_S: u64 = 60;
 /// The bounds on the time to leave between the end of the preStop hook and SIGKILL, in seconds. The upper bound is what
 /// the default grace period of 30 s leaves after a 10 s sleep. An estimate.
-const SHUTDOWN_TIME_S: std::ops::RangeInclusive<u64> = 10..=20;
+const SHUTDOWN_TIME_RANGE_S: std::ops::RangeInclusive<u64> = 10..=20;
 /// A startup probe that allows 2 minutes, twice the slow start-up that advice is tested with.
-const STARTUP_PROBE: &str = "{ period = \"5s\", failure_threshold = 24 }";
+const STARTUP_PROBE_TOML: &str = "{ period = \"5s\", failure_threshold = 24 }";
 /// The connection draining timeout to suggest, in seconds. An estimate that covers ordinary requests.
 const DRAINING_TIMEOUT_S: u64 = 60;
 /// The fewest members with which a consensus group survives the loss of one member.
@@ -32,7 +32,7 @@ pub(super) fn seconds_rounded_up(span: Span) -> u64 {
 }
 
 /// A duration with its indefinite article, such as `a 60 s` or `an 80 s`.
-pub(super) fn seconds_with_article(seconds: u64) -> String {
+pub(super) fn format_seconds_with_a_or_an(seconds: u64) -> String {
     let starts_with_vowel = matches!(seconds, 8 | 11 | 18 | 80..=89 | 800..=899);
     format!("{} {seconds} s", if starts_with_vowel { "an" } else { "a" })
 }
@@ -56,8 +56,8 @@ impl ScenarioIndex<'_> {
     pub(super) fn is_inherent_in_workload_design(&self, app: AppId, cause: Cause) -> bool {
         let is_irreplaceable = |members| self.app(app).replicas < members && !self.can_scale(app);
         match self.plan.workload_role(app) {
-            WorkloadRole::QuorumMember if cause == Cause::PdbAllowsNone => is_irreplaceable(QUORUM_MEMBERS_MIN),
-            _ if matches!(cause, Cause::SingleReplica | Cause::PdbAllowsNone) => is_irreplaceable(2),
+            WorkloadRole::QuorumMember if cause == Cause::PdbAllowsNoEviction => is_irreplaceable(QUORUM_MEMBERS_MIN),
+            _ if matches!(cause, Cause::SingleReplica | Cause::PdbAllowsNoEviction) => is_irreplaceable(2),
             _ => matches!(cause, Cause::NotRecreated | Cause::BarePod | Cause::LocalVolume | Cause::NeverReady),
         }
     }
@@ -86,9 +86,9 @@ impl ScenarioIndex<'_> {
                 "the pod has a volume that attaches to one node at a time. Give each replica its own volume"
             }
         };
-        let otherwise = match cause == Cause::PdbAllowsNone {
+        let otherwise = match cause == Cause::PdbAllowsNoEviction {
             true => "relax the PodDisruptionBudget for a planned outage",
-            false => crate::sim::findings::ACCEPT,
+            false => crate::sim::findings::ACCEPT_OUTAGE_ADVICE,
         };
         Remedy::manual(format!("no safe manifest change, because {obstacle}, or {otherwise}"))
     }
@@ -102,7 +102,7 @@ impl ScenarioIndex<'_> {
             return Vec::new();
         }
         let mut changes = self.replicas_and_pdb_changes(app);
-        if self.shutdown_delay(app).is_zero() && !spec.is_daemon() && !self.is_shutdown_moot_for_clients(app) {
+        if self.shutdown_delay(app).is_zero() && !spec.is_daemon() && !self.is_pod_shutdown_irrelevant_to_clients(app) {
             changes.extend(match self.is_cluster_dns(app) {
                 true => self.lameduck_changes(app, 0),
                 false => self.pre_stop_changes(app, self.needed_pre_stop_s(app)),
@@ -110,7 +110,12 @@ impl ScenarioIndex<'_> {
         }
         changes.extend(self.readiness_probe_change(app));
         if self.is_start_up_assumed(app) && self.needs_startup_probe(app) && !spec.is_daemon() {
-            changes.push(self.workload_change(app, change::STARTUP, STARTUP_PROBE, "a startup probe"));
+            changes.push(self.workload_change(
+                app,
+                change::STARTUP_PROBE_SETTING,
+                STARTUP_PROBE_TOML,
+                "a startup probe",
+            ));
         }
         changes
     }
@@ -126,7 +131,7 @@ impl ScenarioIndex<'_> {
             [own]
                 if takes_pdb
                     && self.is_inline_workload_pdb(app, own)
-                    && !(1..replicas).contains(&own.disruptions_allowed(replicas)) =>
+                    && !(1..replicas).contains(&own.disruptions_allowed_when_all_ready(replicas)) =>
             {
                 changes.push(self.own_pdb_change(app, Some(own), "maxUnavailable: 1 in the PodDisruptionBudget"));
             }
@@ -145,7 +150,7 @@ impl ScenarioIndex<'_> {
             Some(UnhealthyEviction::AlwaysAllow) => "{ max_unavailable = 1, unhealthy_pod_eviction = \"AlwaysAllow\" }",
             Some(UnhealthyEviction::IfHealthyBudget) | None => "{ max_unavailable = 1 }",
         };
-        self.workload_change(app, change::PDB, value, summary)
+        self.workload_change(app, change::PDB_SETTING, value, summary)
     }
 
     /// Limits each `[[budget]]` that selects the workload to one eviction at a time.
@@ -154,16 +159,16 @@ impl ScenarioIndex<'_> {
         let shared = self.pdbs(app).iter().filter(|budget| !self.is_inline_workload_pdb(app, budget));
         let limit = |budget: &&BudgetSpec| {
             let summary = format!("maxUnavailable: 1 in PodDisruptionBudget {}", budget.name);
-            change::SHARED_PDB.change_to(&format!("budget.{}", budget.name), 1, summary)
+            change::SHARED_PDB_SETTING.change_to(&format!("budget.{}", budget.name), 1, summary)
         };
         shared
-            .filter(|budget| spec.evictions_allowed(budget) != 1 && spec.has_scale_subresource(budget))
+            .filter(|budget| spec.evictions_allowed(budget) != 1 && spec.pdb_has_expected_pod_count(budget))
             .map(limit)
             .collect()
     }
 
     pub(super) fn blocking_pdb_remedy(&self, app: AppId) -> Remedy {
-        if !self.pdbs(app).iter().all(|budget| self.plan.spec.has_scale_subresource(budget)) {
+        if !self.pdbs(app).iter().all(|budget| self.plan.spec.pdb_has_expected_pod_count(budget)) {
             return Remedy::manual(
                 "set minAvailable to an integer below the number of pods. maxUnavailable and percentages do not work \
                  for bare pods, Jobs or DaemonSets, which have no scale subresource",
@@ -198,14 +203,14 @@ impl ScenarioIndex<'_> {
         self.app(app)
             .readiness
             .is_none()
-            .then(|| self.workload_change(app, change::READINESS, "{}", "a readiness probe"))
+            .then(|| self.workload_change(app, change::READINESS_PROBE_SETTING, "{}", "a readiness probe"))
     }
 
     pub(super) fn node_spread_change(&self, app: AppId) -> Option<Change> {
         let spec = self.app(app);
         let is_spread = matches!(spec.spread, Spread::OnePerHost | Spread::Hosts(_));
         (!is_spread && !spec.is_daemon())
-            .then(|| self.workload_change(app, change::SPREAD, "\"hosts\"", "spreading across nodes"))
+            .then(|| self.workload_change(app, change::TOPOLOGY_SPREAD_SETTING, "\"hosts\"", "spreading across nodes"))
     }
 
     /// How long a terminating pod must keep serving, in seconds and rounded up to a multiple of 5.
@@ -217,7 +222,7 @@ impl ScenarioIndex<'_> {
             }
             ExternalPolicy::Cluster => Span::ZERO,
         });
-        (seconds_rounded_up(delay) + SLEEP_MARGIN_S).next_multiple_of(5)
+        (seconds_rounded_up(delay) + PRE_STOP_SLEEP_MARGIN_S).next_multiple_of(5)
     }
 
     /// A preStop sleep of at least `seconds`, with the grace period and the sidecar settings that it needs.
@@ -225,13 +230,14 @@ impl ScenarioIndex<'_> {
         let spec = self.app(app);
         let (old, grace) = (seconds_rounded_up(spec.pre_stop), seconds_rounded_up(spec.grace));
         let new = seconds.max(old);
-        let needed_grace = new + grace.saturating_sub(old).clamp(*SHUTDOWN_TIME_S.start(), *SHUTDOWN_TIME_S.end());
+        let needed_grace =
+            new + grace.saturating_sub(old).clamp(*SHUTDOWN_TIME_RANGE_S.start(), *SHUTDOWN_TIME_RANGE_S.end());
         let timed = |setting, seconds: u64, noun| {
             self.workload_change(
                 app,
                 setting,
                 format!("\"{seconds}s\""),
-                format!("{} {noun}", seconds_with_article(seconds)),
+                format!("{} {noun}", format_seconds_with_a_or_an(seconds)),
             )
         };
         let mut changes = Vec::new();
@@ -263,7 +269,8 @@ impl ScenarioIndex<'_> {
 
     /// The remedy for a pod that stops while it still gets traffic.
     pub(super) fn early_exit_remedy(&self, app: AppId) -> Remedy {
-        let doubled = (seconds_rounded_up(self.app(app).pre_stop) * 2).next_multiple_of(5).min(MAX_TRIED_SLEEP_S);
+        let doubled =
+            (seconds_rounded_up(self.app(app).pre_stop) * 2).next_multiple_of(5).min(MAX_TRIED_PRE_STOP_SLEEP_S);
         Remedy::manual("keep terminating pods serving until kube-proxy and load balancers stop routing to them")
             .with_standard_changes(
                 self.replicas_and_pdb_changes(app).into_iter().filter(|_| !self.missing_protections(app).is_empty()),
@@ -273,19 +280,19 @@ impl ScenarioIndex<'_> {
             .with_alternative(self.connection_draining_change(app))
             .with_alternative(self.pre_stop_changes(app, doubled))
             .with_alternative(self.cluster_traffic_policy_change(app))
-            .with_each_as_alternative(self.strategy_changes(StrategyGoal::Deregister))
+            .with_each_as_alternative(self.strategy_changes(StrategyGoal::PostDrainDelay))
             .with_alternative(self.graceful_shutdown_change(app))
     }
 
     /// The remedy for a pod that cuts requests or keep-alive connections when it stops.
     pub(super) fn cut_connections_remedy(&self, app: AppId) -> Remedy {
         let spec = self.app(app);
-        let grace = seconds_rounded_up(spec.pre_stop + worst_case(&spec.latency)) + SHUTDOWN_TIME_S.end();
+        let grace = seconds_rounded_up(spec.pre_stop + worst_case(&spec.latency)) + SHUTDOWN_TIME_RANGE_S.end();
         let longer = self.workload_change(
             app,
             change::GRACE_PERIOD,
             format!("\"{grace}s\""),
-            format!("{} grace period", seconds_with_article(grace)),
+            format!("{} grace period", format_seconds_with_a_or_an(grace)),
         );
         Remedy::manual("make clients reconnect and retry, because a terminating pod must close its connections")
             .with_standard_changes(self.missing_protections(app))
@@ -297,7 +304,7 @@ impl ScenarioIndex<'_> {
     pub(crate) fn graceful_shutdown_change(&self, app: AppId) -> Option<Change> {
         let summary = "a graceful shutdown on SIGTERM (a change to the application)";
         (self.app(app).on_sigterm != OnSigterm::Drain)
-            .then(|| self.workload_change(app, change::ON_SIGTERM, "\"drain\"", summary))
+            .then(|| self.workload_change(app, change::SIGTERM_HANDLING_SETTING, "\"drain\"", summary))
     }
 
     /// The remedy for traffic that fails at a node on its way to a pod.
@@ -314,7 +321,7 @@ impl ScenarioIndex<'_> {
         };
         let remedy = Remedy::manual(manual)
             .with_alternative(self.connection_draining_change(app))
-            .with_each_as_alternative(self.strategy_changes(StrategyGoal::Deregister));
+            .with_each_as_alternative(self.strategy_changes(StrategyGoal::PostDrainDelay));
         match self.app(app).balancer.as_ref().is_some_and(|balancer| balancer.policy == ExternalPolicy::Local) {
             true if cause != Cause::DaemonSetPod => {
                 remedy.with_standard_changes(self.pre_stop_changes(app, self.needed_pre_stop_s(app)))
@@ -333,8 +340,8 @@ impl ScenarioIndex<'_> {
                 lacks_gate.then(|| self.workload_change(app, change::READINESS_GATE, true, "a pod readiness gate")),
             )
             .with_alternative(self.cluster_traffic_policy_change(app))
-            .with_each_as_alternative(self.strategy_changes(StrategyGoal::Pace))
-            .with_each_as_alternative(self.strategy_changes(StrategyGoal::Deregister))
+            .with_each_as_alternative(self.strategy_changes(StrategyGoal::OneWorkerAtATime))
+            .with_each_as_alternative(self.strategy_changes(StrategyGoal::PostDrainDelay))
     }
 
     fn connection_draining_change(&self, app: AppId) -> Option<Change> {

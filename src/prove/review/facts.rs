@@ -26,7 +26,7 @@ pub(super) fn example_facts_file_lines(plan: &Scenario, assumption: &Assumption)
         | AssumptionTopic::Lameduck => return None,
     };
     let key = topic.scenario_keys().first()?;
-    // The assumed start-up time is a range, and this is its upper end.
+    // The assumed start-up time is a range that ends at 2 s, so show that upper end.
     let value = if topic == AssumptionTopic::StartUp { "\"2s\"" } else { assumption.values.get(key)?.as_str() };
     let is_affected = |subject: &&String| assumption.affected.iter().any(|name| name == workload_name(subject));
     let subject = assumption.of.iter().find(is_affected).or(assumption.of.first())?;

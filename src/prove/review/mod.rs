@@ -33,9 +33,9 @@ const CONFIRMATION_SEEDS: u64 = 3;
 /// A pod that stays unscheduled for longer than this lacks a node; a scheduler failover is shorter. An estimate.
 const MAX_NORMAL_PENDING_TIME: Span = Span::secs(30);
 /// The progress label while more favorable infrastructure is tested in place of the assumed infrastructure.
-const BENIGN_STAGE: &str = "testing the assumed infrastructure";
+const FAVORABLE_INFRASTRUCTURE_STAGE: &str = "testing the assumed infrastructure";
 /// The progress label while worse values are tested in place of the values that the import assumed.
-const WORSE_STAGE: &str = "testing the assumptions";
+const WORSE_ASSUMPTIONS_STAGE: &str = "testing the assumptions";
 
 /// Runs one seed like [`sim::run`], and applies the scenario's unsimulated input and assumed values to the verdict.
 ///
@@ -59,10 +59,10 @@ pub fn run_with_progress(
     stage: &dyn Fn(&str, u64, u64),
 ) -> Result<Finished, InternalError> {
     let mut finished = sim::run(plan, seed, watch)?;
-    let monitor = ProgressAndCancellation { watch: Watch { trace: false, ..watch }, stage };
+    let monitor = ProgressAndCancellation { watch: Watch { trace: false, ..watch }, report_progress: stage };
     let review = AssumptionReview::from_run(plan, &finished, monitor)?;
     let basis = review.scenario_to_simulate(plan);
-    if review.excuse.is_some() {
+    if review.violation_due_to_assumption.is_some() {
         finished = sim::run(&basis, seed, watch)?;
     }
     super::findings::add_findings(&mut finished, &basis, plan, watch)?;
@@ -80,8 +80,8 @@ pub fn run_with_progress(
 /// value.
 pub(super) fn with_worse_assumptions(plan: &Scenario, topics: &[AssumptionTopic]) -> Option<Scenario> {
     topics.iter().fold(None, |so_far: Option<Scenario>, topic| {
-        let worse = variants::with_worse_values(so_far.as_ref().unwrap_or(plan), *topic);
-        worse.and_then(|variant| variant.plan.ok()).or(so_far)
+        let worse = variants::with_worse_assumed_values(so_far.as_ref().unwrap_or(plan), *topic);
+        worse.and_then(|variant| variant.scenario.ok()).or(so_far)
     })
 }
 
@@ -89,7 +89,7 @@ pub(super) fn with_worse_assumptions(plan: &Scenario, topics: &[AssumptionTopic]
 #[derive(Clone, Copy)]
 pub(super) struct ProgressAndCancellation<'a> {
     watch: Watch<'a>,
-    stage: &'a dyn Fn(&str, u64, u64),
+    report_progress: &'a dyn Fn(&str, u64, u64),
 }
 
 impl<'a> ProgressAndCancellation<'a> {
@@ -97,26 +97,26 @@ impl<'a> ProgressAndCancellation<'a> {
         stop: Option<&'a AtomicBool>,
         report_progress: &'a dyn Fn(&str, u64, u64),
     ) -> ProgressAndCancellation<'a> {
-        ProgressAndCancellation { watch: Watch { stop, ..Watch::default() }, stage: report_progress }
+        ProgressAndCancellation { watch: Watch { stop, ..Watch::default() }, report_progress }
     }
 }
 
 /// Records which assumed infrastructure values must be replaced before a scenario is evaluated.
 pub(super) struct AssumptionReview {
     seed: u64,
-    excuse: Option<ViolationDueToAssumption>,
+    violation_due_to_assumption: Option<ViolationDueToAssumption>,
 }
 
 /// A violation that disappears when the values assumed for `topics` are replaced by more favorable ones.
 struct ViolationDueToAssumption {
     topics: Vec<AssumptionTopic>,
-    trial: SensitivityRun,
+    favorable_run: SensitivityRun,
 }
 
-/// A run with the less favorable values for one kind of assumed value.
+/// A run in which values that the import assumed are replaced, to test whether the verdict depends on them.
 struct SensitivityRun {
     /// The workloads, client groups or node pools whose values were changed.
-    changed: BTreeSet<String>,
+    changed_objects: BTreeSet<String>,
     /// The run's outcome, or `None` if the values could not be simulated.
     outcome: Option<Outcome>,
 }
@@ -124,7 +124,7 @@ struct SensitivityRun {
 impl AssumptionReview {
     /// Creates a review that keeps all assumed infrastructure values.
     pub(super) const fn keeping_assumed_values(seed: u64) -> AssumptionReview {
-        AssumptionReview { seed, excuse: None }
+        AssumptionReview { seed, violation_due_to_assumption: None }
     }
 
     /// Checks on one seed whether assumed infrastructure alone causes a violation. Simulates nothing unless the
@@ -143,31 +143,34 @@ impl AssumptionReview {
         })
     }
 
-    /// Checks whether assumed infrastructure alone caused a violation in the finished run `first`, starting with its
+    /// Checks whether assumed infrastructure alone caused a violation in the finished run `first_run`, starting with its
     /// seed.
     fn from_run(
         plan: &Scenario,
-        first: &Finished,
+        first_run: &Finished,
         monitor: ProgressAndCancellation<'_>,
     ) -> Result<AssumptionReview, InternalError> {
-        let (seed, stop) = (first.outcome.seed, monitor.watch.stop);
-        let suspects = if first.outcome.verdict == Verdict::Refuted {
-            assumptions_suspected_in_failure(plan, first, stop)?
+        let (seed, stop) = (first_run.outcome.seed, monitor.watch.stop);
+        let suspects = if first_run.outcome.verdict == Verdict::Refuted {
+            assumptions_suspected_in_failure(plan, first_run, stop)?
         } else {
             vec![]
         };
         let together = (suspects.len() > 1).then_some(suspects.as_slice());
         for topics in suspects.chunks(1).chain(together) {
-            let Some(variants::ModifiedScenario { plan: Ok(benign), changed }) =
-                variants::with_favorable_values(plan, topics)
+            let Some(variants::ModifiedScenario { scenario: Ok(benign), changed_objects: changed }) =
+                variants::with_favorable_assumed_values(plan, topics)
             else {
                 continue;
             };
             if passes_confirmation_seeds(&benign, seed, monitor)? {
-                let trial = SensitivityRun { changed, outcome: Some(first.outcome.clone()) };
+                let trial = SensitivityRun { changed_objects: changed, outcome: Some(first_run.outcome.clone()) };
                 return Ok(AssumptionReview {
                     seed,
-                    excuse: Some(ViolationDueToAssumption { topics: topics.to_vec(), trial }),
+                    violation_due_to_assumption: Some(ViolationDueToAssumption {
+                        topics: topics.to_vec(),
+                        favorable_run: trial,
+                    }),
                 });
             }
         }
@@ -176,50 +179,57 @@ impl AssumptionReview {
 
     /// Whether more favorable infrastructure is simulated in place of the assumed infrastructure.
     pub(super) const fn uses_favorable_infrastructure(&self) -> bool {
-        self.excuse.is_some()
+        self.violation_due_to_assumption.is_some()
     }
 
     /// The scenario to simulate: `plan`, with more favorable infrastructure if the assumed values alone cause a
     /// violation.
     pub(super) fn scenario_to_simulate<'p>(&self, plan: &'p Scenario) -> Cow<'p, Scenario> {
-        let benign =
-            self.excuse.as_ref().and_then(|excuse| variants::with_favorable_values(plan, &excuse.topics)?.plan.ok());
+        let benign = self
+            .violation_due_to_assumption
+            .as_ref()
+            .and_then(|excuse| variants::with_favorable_assumed_values(plan, &excuse.topics)?.scenario.ok());
         benign.map_or(Cow::Borrowed(plan), Cow::Owned)
     }
 
-    /// Lists the unsimulated input and assumed values of `basis`. If the `simulated` verdict is `holds`, also tests
+    /// Lists the unsimulated input and assumed values of `simulated_scenario`. If the `simulated_verdict` verdict is `holds`, also tests
     /// whether worse values would change that verdict.
     pub(super) fn caveats(
         &self,
-        basis: &Scenario,
-        simulated: Verdict,
+        simulated_scenario: &Scenario,
+        simulated_verdict: Verdict,
         monitor: ProgressAndCancellation<'_>,
     ) -> Result<Caveats, InternalError> {
         let mut assumptions = Vec::new();
-        let topics = basis.assumed.chunk_by(|one, next| one.topic == next.topic);
+        let topics = simulated_scenario.assumed.chunk_by(|one, next| one.topic == next.topic);
         let total = topics.clone().count() as u64;
         for (done, entries) in (0..).zip(topics) {
             let topic = entries[0].topic;
-            if let Some(excuse) = self.excuse.as_ref().filter(|excuse| excuse.topics.contains(&topic)) {
+            if let Some(excuse) =
+                self.violation_due_to_assumption.as_ref().filter(|excuse| excuse.topics.contains(&topic))
+            {
                 assumptions.extend(
-                    entries.iter().map(|assumed| excuse.trial.describe_tested_assumption(basis, assumed, true)),
+                    entries.iter().map(|assumed| {
+                        excuse.favorable_run.describe_tested_assumption(simulated_scenario, assumed, true)
+                    }),
                 );
-            } else if simulated == Verdict::Holds {
-                (monitor.stage)(WORSE_STAGE, done, total);
-                let trial = SensitivityRun::with_worse_values(basis, topic, self.seed, monitor.watch)?;
-                assumptions
-                    .extend(entries.iter().map(|assumed| trial.describe_tested_assumption(basis, assumed, false)));
+            } else if simulated_verdict == Verdict::Holds {
+                (monitor.report_progress)(WORSE_ASSUMPTIONS_STAGE, done, total);
+                let trial = SensitivityRun::with_worse_values(simulated_scenario, topic, self.seed, monitor.watch)?;
+                assumptions.extend(
+                    entries.iter().map(|assumed| trial.describe_tested_assumption(simulated_scenario, assumed, false)),
+                );
             } else {
                 assumptions.extend(entries.iter().map(untested_assumption));
             }
         }
         assumptions
             .iter_mut()
-            .for_each(|assumption| assumption.fact = facts::example_facts_file_lines(basis, assumption));
+            .for_each(|assumption| assumption.fact = facts::example_facts_file_lines(simulated_scenario, assumption));
         let served: BTreeSet<_> =
-            basis.spec.groups.iter().flat_map(|group| [Some(group.app), group.via]).flatten().collect();
-        let coverage = Coverage { workloads: basis.spec.apps.iter().count(), with_clients: served.len() };
-        Ok(Caveats { gaps: basis.gaps.clone(), assumptions, coverage, strict: basis.strict })
+            simulated_scenario.spec.groups.iter().flat_map(|group| [Some(group.app), group.via]).flatten().collect();
+        let coverage = Coverage { workloads: simulated_scenario.spec.apps.iter().count(), with_clients: served.len() };
+        Ok(Caveats { gaps: simulated_scenario.gaps.clone(), assumptions, coverage, strict: simulated_scenario.strict })
     }
 }
 
@@ -230,25 +240,29 @@ impl SensitivityRun {
         seed: u64,
         watch: Watch<'_>,
     ) -> Result<SensitivityRun, InternalError> {
-        let Some(worse) = variants::with_worse_values(plan, topic) else {
-            return Ok(SensitivityRun { changed: BTreeSet::new(), outcome: None });
+        let Some(worse) = variants::with_worse_assumed_values(plan, topic) else {
+            return Ok(SensitivityRun { changed_objects: BTreeSet::new(), outcome: None });
         };
-        let finished = match &worse.plan {
+        let finished = match &worse.scenario {
             Ok(plan) => run_if_simulable(plan, seed, watch)?,
             Err(_) => None,
         };
-        Ok(SensitivityRun { changed: worse.changed, outcome: finished.map(|finished| finished.outcome) })
+        Ok(SensitivityRun {
+            changed_objects: worse.changed_objects,
+            outcome: finished.map(|finished| finished.outcome),
+        })
     }
 
     /// Describes one assumed value with the result of this run. Harm is attributed to the changed workloads that suffer
     /// it. If no changed workload does, any changed value may be the cause.
-    fn describe_tested_assumption(&self, plan: &Scenario, assumed: &AssumedValues, is_benign: bool) -> Assumption {
+    fn describe_tested_assumption(&self, plan: &Scenario, assumed: &AssumedValues, is_favorable: bool) -> Assumption {
         let harmless = || Assumption { flips_verdict: Some(false), ..untested_assumption(assumed) };
-        let mut subjects: Vec<&String> = assumed.of.iter().filter(|name| self.changed.contains(*name)).collect();
+        let mut subjects: Vec<&String> =
+            assumed.applies_to.iter().filter(|name| self.changed_objects.contains(*name)).collect();
         if subjects.is_empty() {
             return harmless();
         }
-        let condition = wording::describe_worse_case(plan, assumed, is_benign);
+        let condition = wording::describe_worse_case(plan, assumed, is_favorable);
         let outcome = match &self.outcome {
             Some(outcome) if outcome.verdict == Verdict::Holds => return harmless(),
             Some(outcome) => outcome,
@@ -264,14 +278,14 @@ impl SensitivityRun {
             AssumptionTopic::Strategy | AssumptionTopic::NodeCount | AssumptionTopic::NodeSize
         );
         let suffers = |subject: &String| affected.contains(wording::workload_name(subject));
-        if is_per_workload && self.changed.iter().any(suffers) {
+        if is_per_workload && self.changed_objects.iter().any(suffers) {
             subjects.retain(|subject| suffers(subject));
             affected = subjects.iter().map(|subject| wording::workload_name(subject)).collect();
         }
         let Some(first) = subjects.first() else { return harmless() };
         let affected: Vec<String> = affected.into_iter().map(str::to_owned).collect();
         Assumption {
-            message: wording::describe_assumption(assumed, &subjects, is_benign),
+            message: wording::describe_assumption(assumed, &subjects, is_favorable),
             flips_verdict: Some(true),
             consequence: Some(format!("{condition}, {}", wording::describe_harm(outcome, &affected))),
             option: wording::cli_option_to_set_real_value(assumed.topic, first),
@@ -284,21 +298,24 @@ impl SensitivityRun {
 fn untested_assumption(assumed: &AssumedValues) -> Assumption {
     Assumption {
         id: assumed.topic.id(),
-        message: wording::describe_assumption(assumed, &Vec::from_iter(&assumed.of), false),
+        message: wording::describe_assumption(assumed, &Vec::from_iter(&assumed.applies_to), false),
         values: assumed.values.iter().cloned().collect(),
-        of: assumed.of.clone(),
+        of: assumed.applies_to.clone(),
         flips_verdict: None,
         consequence: None,
         affected: Vec::new(),
         fact: None,
-        option: wording::cli_option_to_set_real_value(assumed.topic, assumed.of.first().map_or("NAME", String::as_str)),
+        option: wording::cli_option_to_set_real_value(
+            assumed.topic,
+            assumed.applies_to.first().map_or("NAME", String::as_str),
+        ),
     }
 }
 
 /// Runs a generated scenario, whose failure must not discard the user's verdict. Returns `None` if it cannot be
 /// simulated, and an error only if it was cancelled.
 fn run_if_simulable(plan: &Scenario, seed: u64, watch: Watch<'_>) -> Result<Option<Finished>, InternalError> {
-    match sim::run_for_needed_results(OutcomeDetailLevel::Totals, plan, seed, watch) {
+    match sim::run_with_detail_level(OutcomeDetailLevel::Totals, plan, seed, watch) {
         Ok(finished) => Ok(Some(finished)),
         Err(stopped @ InternalError::Stopped { .. }) => Err(stopped),
         Err(InternalError::NeverHealthy(_) | InternalError::Broken { .. }) => Ok(None),
@@ -311,7 +328,7 @@ fn passes_confirmation_seeds(
     monitor: ProgressAndCancellation<'_>,
 ) -> Result<bool, InternalError> {
     for done in 0..CONFIRMATION_SEEDS {
-        (monitor.stage)(BENIGN_STAGE, done, CONFIRMATION_SEEDS);
+        (monitor.report_progress)(FAVORABLE_INFRASTRUCTURE_STAGE, done, CONFIRMATION_SEEDS);
         let finished = run_if_simulable(plan, first_seed.wrapping_add(done), monitor.watch)?;
         if finished.is_none_or(|finished| finished.outcome.verdict != Verdict::Holds) {
             return Ok(false);

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::{CollectMap, Span};
+use crate::base::{CollectBTreeMap, Span};
 use crate::config::{Table, Value, ValueKind};
 use crate::engine::Dist;
 use crate::prove::minimize::edit;
@@ -12,35 +12,36 @@ use crate::scenario::{self, Refused, Scenario};
 use crate::world::ids::AppId;
 use crate::world::spec::{AppSpec, ExternalPolicy, ReplicatedApp, worst_case_time};
 
-/// The upper end of the default start-up time. A probe that allows no more than this leaves no slower value to test.
-const USUAL_START_UP: Span = Span::secs(2);
+/// The upper end of the default start-up time. If a workload's probe allows no longer, there is no slower start-up to
+/// test.
+const DEFAULT_START_UP_TIME_MAX: Span = Span::secs(2);
 /// The factor by which the real request rate may plausibly exceed the assumed one. An estimate.
-const REQUEST_RATE_FACTOR: i64 = 10;
+const WORST_CASE_REQUEST_RATE_FACTOR: i64 = 10;
 /// The factor by which a catch-up or a change of leader may plausibly take longer than assumed. An estimate.
-const REPLICATION_TIME_FACTOR: u64 = 10;
+const WORST_CASE_REPLICATION_TIME_FACTOR: u64 = 10;
 /// The shortest time that is tested as a slow catch-up or change of leader. An estimate.
-const SLOW_REPLICATION_MIN: Span = Span::secs(30);
+const MIN_SLOW_REPLICATION_TIME: Span = Span::secs(30);
 /// How many times more or larger nodes the real cluster may plausibly have; an estimate.
-const CAPACITY_FACTOR: i64 = 2;
+const BEST_CASE_NODE_CAPACITY_FACTOR: i64 = 2;
 /// The connection draining timeout that AWS applies when draining is enabled.
 const AWS_DRAINING_TIMEOUT: &str = "300s";
 /// The load balancer preset that drops requests most readily: a Classic ELB has no connection draining by default.
-const NO_DRAINING_PRESET: &str = "elb-classic";
+const LB_PRESET_WITHOUT_CONNECTION_DRAINING: &str = "elb-classic";
 /// The preset that is slowest to notice that a node has no pod left under `externalTrafficPolicy: Local`.
-const SLOW_CHECK_PRESET: &str = "nlb-local";
-/// A preStop hook of this length outlasts the health checks of [`SLOW_CHECK_PRESET`]; an estimate.
-const HEALTH_CHECK_DELAY: Span = Span::secs(40);
+const LB_PRESET_WITH_SLOWEST_HEALTH_CHECK: &str = "nlb-local";
+/// A preStop hook of this length outlasts the health checks of [`LB_PRESET_WITH_SLOWEST_HEALTH_CHECK`]; an estimate.
+const PRE_STOP_TO_OUTLAST_HEALTH_CHECKS: Span = Span::secs(40);
 /// The preset for an unknown load balancer, which causes no failure of its own.
-const NEUTRAL_PRESET: &str = "generic";
+const GENERIC_LOAD_BALANCER_PRESET: &str = "generic";
 
 /// A scenario with other values in place of the assumed ones.
 pub(super) struct ModifiedScenario {
-    pub(super) plan: Result<Scenario, Refused>,
+    pub(super) scenario: Result<Scenario, Refused>,
     /// The workloads, client groups or node pools whose values were replaced.
-    pub(super) changed: BTreeSet<String>,
+    pub(super) changed_objects: BTreeSet<String>,
 }
 
-/// The upgrade tool that a cluster may plausibly be upgraded with instead of `strategy`.
+/// The alternative upgrade strategy to test when `strategy` was only assumed.
 pub(super) fn alternative_strategy(strategy: &str) -> &'static str {
     match strategy {
         "eks-managed" => "eks-managed-minimal",
@@ -54,35 +55,43 @@ pub(super) fn alternative_strategy(strategy: &str) -> &'static str {
 }
 
 /// Replaces the assumed values of `topic` by plausible worse ones. `None` if there is no worse value.
-pub(super) fn with_worse_values(plan: &Scenario, topic: AssumptionTopic) -> Option<ModifiedScenario> {
-    let apps: BTreeMap<&str, AppId> = plan.spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect_map();
-    let index = ScenarioIndex::new(plan);
-    // The import sizes a cluster to be two thirds full, so this leaves no spare capacity.
+pub(super) fn with_worse_assumed_values(scenario: &Scenario, topic: AssumptionTopic) -> Option<ModifiedScenario> {
+    let apps: BTreeMap<&str, AppId> =
+        scenario.spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect_map();
+    let index = ScenarioIndex::new(scenario);
+    // The import sizes a cluster to be two thirds full, so removing a third of the capacity leaves none spare.
     let full = |capacity: i64| capacity - capacity / 3;
-    modify_tables_with_assumptions(plan, &[topic], |topic, name, table| match topic {
+    modify_tables_with_assumptions(scenario, &[topic], |topic, name, table| match topic {
         AssumptionTopic::Strategy => {
             table.entries.retain(|(key, _)| matches!(key.name.as_str(), "hops" | "hop_nodes"));
-            set_string_if_different(table, "name", alternative_strategy(plan.strategy.name()))
+            set_string_if_different(table, "name", alternative_strategy(scenario.strategy.name()))
         }
-        AssumptionTopic::NodeCount | AssumptionTopic::NodeSize => map_topic_integers(table, topic, full),
+        AssumptionTopic::NodeCount | AssumptionTopic::NodeSize => map_assumed_integer_values(table, topic, full),
         AssumptionTopic::LoadBalancer
-            if apps.get(name).is_some_and(|app| can_stop_before_lb_notices(&plan.spec.apps[*app])) =>
+            if apps.get(name).is_some_and(|app| can_stop_before_lb_notices(&scenario.spec.apps[*app])) =>
         {
-            set_string_if_different(table, "preset", SLOW_CHECK_PRESET)
+            set_string_if_different(table, "preset", LB_PRESET_WITH_SLOWEST_HEALTH_CHECK)
         }
-        AssumptionTopic::LoadBalancer => set_string_if_different(table, "preset", NO_DRAINING_PRESET),
+        AssumptionTopic::LoadBalancer => {
+            set_string_if_different(table, "preset", LB_PRESET_WITHOUT_CONNECTION_DRAINING)
+        }
         AssumptionTopic::PreStop => set_string_if_different(table, "pre_stop", "0s"),
         AssumptionTopic::Lameduck => set_string_if_different(table, "lameduck", "0s"),
         AssumptionTopic::Sigterm => set_string_if_different(table, "on_sigterm", "exit"),
         AssumptionTopic::StartUp => {
-            let slowest = apps.get(name).map(|app| index.slow_start_up(*app)).filter(|time| *time > USUAL_START_UP);
+            let slowest = apps
+                .get(name)
+                .map(|app| index.slowest_start_up_to_test(*app))
+                .filter(|time| *time > DEFAULT_START_UP_TIME_MAX);
             slowest.is_some_and(|time| set_string_if_different(table, "start_up", &time.to_string()))
         }
         AssumptionTopic::KeepAlive => {
             edit::set_key(table, "idempotent", Value { kind: ValueKind::Bool(false), ..edit::integer_value(0) });
             set_string_if_different(table, "connections", "kept-alive")
         }
-        AssumptionTopic::RequestRate => map_topic_integers(table, topic, |rps| rps.saturating_mul(REQUEST_RATE_FACTOR)),
+        AssumptionTopic::RequestRate => {
+            map_assumed_integer_values(table, topic, |rps| rps.saturating_mul(WORST_CASE_REQUEST_RATE_FACTOR))
+        }
         AssumptionTopic::Replication(topic) => {
             let application = apps.get(name).and_then(|app| index.replicated_application(*app));
             application.is_some_and(|application| worsen_replication(table, topic, application))
@@ -92,15 +101,16 @@ pub(super) fn with_worse_values(plan: &Scenario, topic: AssumptionTopic) -> Opti
 
 /// Replaces one assumed value in an application's `replication` table by a worse one. Returns whether it changed.
 fn worsen_replication(table: &mut Table, topic: ReplicationTopic, application: &ReplicatedApp) -> bool {
-    let slower = |time: &Dist| (worst_case_time(time) * REPLICATION_TIME_FACTOR).max(SLOW_REPLICATION_MIN);
+    let slower =
+        |time: &Dist| (worst_case_time(time) * WORST_CASE_REPLICATION_TIME_FACTOR).max(MIN_SLOW_REPLICATION_TIME);
     let time = match (topic, &application.leader) {
-        (ReplicationTopic::Copies, _) => {
-            return map_topic_integers(table, AssumptionTopic::Replication(topic), |copies| {
+        (ReplicationTopic::DataCopies, _) => {
+            return map_assumed_integer_values(table, AssumptionTopic::Replication(topic), |copies| {
                 copies - i64::from(copies > 1)
             });
         }
         (ReplicationTopic::ClientRetry, _) => Span::ZERO,
-        (ReplicationTopic::CatchUp, _) => slower(&application.catch_up),
+        (ReplicationTopic::CatchUpTime, _) => slower(&application.catch_up_time),
         (ReplicationTopic::SwitchoverTime, Some(leader)) => slower(&leader.switchover_time),
         (ReplicationTopic::FailoverTime, Some(leader)) => slower(&leader.failover_time),
         (ReplicationTopic::SwitchoverTime | ReplicationTopic::FailoverTime, None) => return false,
@@ -110,14 +120,17 @@ fn worsen_replication(table: &mut Table, topic: ReplicationTopic, application: &
 
 /// Replaces the assumed infrastructure of `topics` by infrastructure that is less likely to cause a violation. `None`
 /// if nothing can be replaced.
-pub(super) fn with_favorable_values(plan: &Scenario, topics: &[AssumptionTopic]) -> Option<ModifiedScenario> {
-    modify_tables_with_assumptions(plan, topics, |topic, _, table| match topic {
+pub(super) fn with_favorable_assumed_values(
+    scenario: &Scenario,
+    topics: &[AssumptionTopic],
+) -> Option<ModifiedScenario> {
+    modify_tables_with_assumptions(scenario, topics, |topic, _, table| match topic {
         AssumptionTopic::NodeCount | AssumptionTopic::NodeSize => {
-            map_topic_integers(table, topic, |capacity| capacity.saturating_mul(CAPACITY_FACTOR))
+            map_assumed_integer_values(table, topic, |capacity| capacity.saturating_mul(BEST_CASE_NODE_CAPACITY_FACTOR))
         }
         AssumptionTopic::LoadBalancer => {
             let is_known = ["draining", "on_down"].iter().any(|key| table.get(key).is_some());
-            if is_known || has_string_value(table, "preset", NEUTRAL_PRESET) {
+            if is_known || has_string_value(table, "preset", GENERIC_LOAD_BALANCER_PRESET) {
                 return false;
             }
             set_string_if_different(table, "on_down", "keep");
@@ -146,7 +159,7 @@ fn modify_tables_with_assumptions(
     topics.iter().flat_map(|topic| assumed(*topic)).next()?;
     let (mut root, mut changed) = (plan.table.clone(), BTreeSet::new());
     for &topic in topics {
-        let names: BTreeSet<&String> = assumed(topic).flat_map(|entry| &entry.of).collect();
+        let names: BTreeSet<&String> = assumed(topic).flat_map(|entry| &entry.applies_to).collect();
         for (name, table) in topic.applicable_tables(&mut root) {
             if names.contains(&name) && change(topic, &name, table) {
                 changed.insert(name);
@@ -161,13 +174,13 @@ fn modify_tables_with_assumptions(
         varied.assumed.clone_from(&plan.assumed);
         varied
     });
-    Some(ModifiedScenario { plan: varied, changed })
+    Some(ModifiedScenario { scenario: varied, changed_objects: changed })
 }
 
 /// Whether a pod can stop before a load balancer's health checks take its node out of service.
 pub(super) fn can_stop_before_lb_notices(app: &AppSpec) -> bool {
     let is_local = app.balancer.as_ref().is_some_and(|balancer| balancer.policy == ExternalPolicy::Local);
-    is_local && app.pre_stop.min(app.grace) < HEALTH_CHECK_DELAY
+    is_local && app.pre_stop.min(app.grace) < PRE_STOP_TO_OUTLAST_HEALTH_CHECKS
 }
 
 fn has_string_value(table: &Table, key: &str, text: &str) -> bool {
@@ -181,13 +194,13 @@ fn set_string_if_different(table: &mut Table, key: &str, text: &str) -> bool {
     differs
 }
 
-/// Applies `factor` to the integer values of the keys that belong to `topic`. Returns whether any value changed.
-fn map_topic_integers(table: &mut Table, topic: AssumptionTopic, factor: impl Fn(i64) -> i64) -> bool {
+/// Applies `transform` to the integer values of the keys that belong to `topic`. Returns whether any value changed.
+fn map_assumed_integer_values(table: &mut Table, topic: AssumptionTopic, transform: impl Fn(i64) -> i64) -> bool {
     let mut differs = false;
     for key in topic.scenario_keys() {
         if let Some(Value { kind: ValueKind::Integer(number), .. }) = table.get_mut(key) {
-            differs |= factor(*number) != *number;
-            *number = factor(*number);
+            differs |= transform(*number) != *number;
+            *number = transform(*number);
         }
     }
     differs

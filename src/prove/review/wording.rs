@@ -6,7 +6,7 @@ use crate::scenario::assumed::{AssumedValues, AssumptionTopic, ReplicationTopic}
 use crate::sim::Outcome;
 use crate::sim::outcome::UpgradeResult;
 
-/// The most names that a sentence lists.
+/// The maximum number of names that one sentence lists.
 const MAX_LISTED_NAMES: usize = 3;
 
 /// The workload name in `subject`, which is either a workload or a client group written as `workload/group`.
@@ -14,9 +14,9 @@ pub(super) fn workload_name(subject: &str) -> &str {
     subject.split_once('/').map_or(subject, |(workload, _)| workload)
 }
 
-/// The names after their kind, such as "workloads `a` and `b`".
-fn list_names(kind: &str, all: &[impl AsRef<str>]) -> String {
-    let mut names: Vec<String> = all.iter().map(|name| format!("`{}`", workload_name(name.as_ref()))).collect();
+/// Lists names after their noun, such as "workloads `a` and `b`".
+fn format_name_list(noun: &str, item_names: &[impl AsRef<str>]) -> String {
+    let mut names: Vec<String> = item_names.iter().map(|name| format!("`{}`", workload_name(name.as_ref()))).collect();
     names.dedup();
     if names.len() > MAX_LISTED_NAMES {
         let more = names.len() - MAX_LISTED_NAMES;
@@ -24,13 +24,13 @@ fn list_names(kind: &str, all: &[impl AsRef<str>]) -> String {
         names.push(format!("{more} more"));
     }
     match names.as_slice() {
-        [] => format!("a {kind}"),
-        [only] => format!("{kind} {only}"),
-        [first @ .., last] => format!("{kind}s {} and {last}", first.join(", ")),
+        [] => format!("a {noun}"),
+        [only] => format!("{noun} {only}"),
+        [first @ .., last] => format!("{noun}s {} and {last}", first.join(", ")),
     }
 }
 
-/// The value that the import assumed for the affected key at `index`, without quotes.
+/// The assumed value at `index` in `assumed.values`, without its TOML quotes.
 fn assumed_value(assumed: &AssumedValues, index: usize) -> &str {
     assumed.values.get(index).map_or("", |(_, value)| value.trim_matches('"'))
 }
@@ -43,7 +43,7 @@ pub(super) fn describe_assumption(assumed: &AssumedValues, subjects: &[&String],
     } else {
         "workload"
     };
-    let (names, first) = (list_names(kind, subjects), assumed_value(assumed, 0));
+    let (names, first) = (format_name_list(kind, subjects), assumed_value(assumed, 0));
     match assumed.topic {
         AssumptionTopic::Strategy => format!("The upgrade strategy is `{first}`"),
         AssumptionTopic::NodeCount if is_benign => {
@@ -69,12 +69,14 @@ pub(super) fn describe_assumption(assumed: &AssumedValues, subjects: &[&String],
         AssumptionTopic::StartUp => format!("Pods of {names} start serving within seconds"),
         AssumptionTopic::KeepAlive => format!("Clients of {names} open a new connection for each request"),
         AssumptionTopic::RequestRate => format!("Each simulated client sends {first} requests per second to {names}"),
-        AssumptionTopic::Replication(topic) => format!("For {names}, {} is {first}", topic.id_keys_and_noun().noun),
+        AssumptionTopic::Replication(topic) => {
+            format!("For {names}, {} is {first}", topic.id_keys_and_noun().description)
+        }
     }
 }
 
 /// Describes the worse value that was tested in place of an assumed value, as the start of a sentence.
-pub(super) fn describe_worse_case(plan: &Scenario, assumed: &AssumedValues, is_benign: bool) -> String {
+pub(super) fn describe_worse_case(scenario: &Scenario, assumed: &AssumedValues, is_benign: bool) -> String {
     match assumed.topic {
         AssumptionTopic::Strategy => {
             return format!("If the upgrade strategy is `{}`", alternative_strategy(assumed_value(assumed, 0)));
@@ -83,40 +85,47 @@ pub(super) fn describe_worse_case(plan: &Scenario, assumed: &AssumedValues, is_b
         AssumptionTopic::NodeCount => "With a third fewer nodes",
         AssumptionTopic::NodeSize => "With nodes that are a third smaller",
         AssumptionTopic::LoadBalancer if is_benign => "Without connection draining",
-        AssumptionTopic::LoadBalancer => worse_load_balancer_phrase(plan, assumed),
+        AssumptionTopic::LoadBalancer => worse_load_balancer_phrase(scenario, assumed),
         AssumptionTopic::PreStop | AssumptionTopic::Lameduck => "If terminating pods stop serving immediately",
         AssumptionTopic::Sigterm => "If pods exit immediately on SIGTERM",
         AssumptionTopic::StartUp => "If pods need up to 60 s to start serving",
         AssumptionTopic::KeepAlive => "With non-idempotent requests on keep-alive connections",
         AssumptionTopic::RequestRate => "At 10 times the assumed request rate",
-        AssumptionTopic::Replication(ReplicationTopic::CatchUp) => "If members take much longer to catch up",
+        AssumptionTopic::Replication(ReplicationTopic::CatchUpTime) => "If members take much longer to catch up",
         AssumptionTopic::Replication(ReplicationTopic::SwitchoverTime) => {
             "If a handover of the leadership takes much longer"
         }
         AssumptionTopic::Replication(ReplicationTopic::FailoverTime) => "If replacing a lost leader takes much longer",
         AssumptionTopic::Replication(ReplicationTopic::ClientRetry) => "If clients do not retry",
-        AssumptionTopic::Replication(ReplicationTopic::Copies) => "With one copy fewer",
+        AssumptionTopic::Replication(ReplicationTopic::DataCopies) => "With one copy fewer",
     }
     .to_owned()
 }
 
-fn worse_load_balancer_phrase(plan: &Scenario, assumed: &AssumedValues) -> &'static str {
-    match plan.spec.apps.iter().filter(|app| can_stop_before_lb_notices(app) && assumed.of.contains(&app.name)).count()
+fn worse_load_balancer_phrase(scenario: &Scenario, assumed: &AssumedValues) -> &'static str {
+    match scenario
+        .spec
+        .apps
+        .iter()
+        .filter(|app| can_stop_before_lb_notices(app) && assumed.applies_to.contains(&app.name))
+        .count()
     {
         0 => "With a Classic ELB without connection draining",
-        all if all == assumed.of.len() => "With an NLB, which follows `externalTrafficPolicy: Local` by health checks",
+        all if all == assumed.applies_to.len() => {
+            "With an NLB, which follows `externalTrafficPolicy: Local` by health checks"
+        }
         _ => "With an NLB for `externalTrafficPolicy: Local` and a Classic ELB otherwise",
     }
 }
 
-/// What goes wrong in a run that does not hold, as the end of a sentence.
+/// Describes the harm in a run that does not pass, as the end of a sentence, such as `the upgrade does not complete`.
 pub(super) fn describe_harm(outcome: &Outcome, affected: &[String]) -> String {
     match (outcome.upgrade.result, affected, outcome.reasons.first()) {
         (UpgradeResult::Failed | UpgradeResult::Stalled | UpgradeResult::Horizon, ..) => {
             "the upgrade does not complete".to_owned()
         }
         (UpgradeResult::Completed, [], Some(reason)) => format!("the upgrade fails the `{}` check", reason.law),
-        (UpgradeResult::Completed, ..) => format!("{} can drop requests", list_names("workload", affected)),
+        (UpgradeResult::Completed, ..) => format!("{} can drop requests", format_name_list("workload", affected)),
     }
 }
 
@@ -136,7 +145,9 @@ pub(super) fn cli_option_to_set_real_value(topic: AssumptionTopic, subject: &str
         AssumptionTopic::StartUp => format!("--set app.{subject}.start_up=TIME"),
         AssumptionTopic::KeepAlive => format!("--set app.{}.connections=new|kept-alive", clients()),
         AssumptionTopic::RequestRate => format!("--set app.{}.rps=N", clients()),
-        AssumptionTopic::Replication(ReplicationTopic::Copies) => format!("--set app.{subject}.replication.copies=N"),
+        AssumptionTopic::Replication(ReplicationTopic::DataCopies) => {
+            format!("--set app.{subject}.replication.copies=N")
+        }
         AssumptionTopic::Replication(topic) => {
             format!("--set app.{subject}.replication.{}=TIME", topic.id_keys_and_noun().keys[0])
         }

@@ -78,19 +78,19 @@ pub struct BaselineFile {
 }
 
 impl BaselineFile {
-    /// Combines the two parts of a file.
+    /// Builds a baseline file from its accepted results and its accepted risks.
     pub const fn new(baseline: Baseline, risks: AcceptedRisks) -> BaselineFile {
         BaselineFile { baseline, risks }
     }
 
-    /// Adds or replaces the entry of the proof's plan.
+    /// Adds or replaces the baseline entry for the proof's scenario and strategy.
     pub fn accept(&mut self, proof: &Proof) {
         self.baseline.plans.insert(plan_of(proof), Accepted::of(proof));
         self.risks.flaws.insert(plan_of(proof), StoredRisk::from_risks(&proof.risks.flaws));
         self.risks.residual_risks.insert(plan_of(proof), StoredRisk::from_risks(&proof.risks.residual_risks));
     }
 
-    /// The ways in which the proof is worse than the entry of its plan, one line each.
+    /// Describes each regression of `proof` from the baseline entry of the same scenario and strategy, one line each.
     pub fn regressions(&self, proof: &Proof) -> Vec<String> {
         let Some(before) = self.baseline.plans.get(&plan_of(proof)) else { return Vec::new() };
         let mut lines = before.worse(&Accepted::of(proof));
@@ -103,7 +103,7 @@ impl BaselineFile {
 
 /// Separates the proof options from the model version in `Accepted::asked`. Entries of model version 1 lack this
 /// suffix.
-const MODEL_SEPARATOR: &str = ", model ";
+const MODEL_VERSION_SEPARATOR: &str = ", model ";
 
 impl Default for Baseline {
     fn default() -> Baseline {
@@ -159,7 +159,7 @@ impl Accepted {
         );
         let millis = tallies().map(|tally| tally.exposed_max.div_ceil(1_000_000)).max().unwrap_or(0);
         Accepted {
-            asked: format!("{question}{MODEL_SEPARATOR}{}", proof.model_version),
+            asked: format!("{question}{MODEL_VERSION_SEPARATOR}{}", proof.model_version),
             refuted: proof.verdict == Verdict::Refuted,
             refuting,
             lost: tallies().map(|tally| tally.lost_max).max().unwrap_or(0),
@@ -171,7 +171,7 @@ impl Accepted {
 
     /// The proof's options, without the model version.
     pub fn question(&self) -> &str {
-        self.asked.split_once(MODEL_SEPARATOR).map_or(&self.asked, |(question, _)| question)
+        self.asked.split_once(MODEL_VERSION_SEPARATOR).map_or(&self.asked, |(question, _)| question)
     }
 
     /// Describes each option in which `question` differs from this entry's options.
@@ -183,7 +183,7 @@ impl Accepted {
 
     /// The version of the simulation model that produced this entry.
     pub fn model_version(&self) -> &str {
-        self.asked.split_once(MODEL_SEPARATOR).map_or("1", |(_, version)| version)
+        self.asked.split_once(MODEL_VERSION_SEPARATOR).map_or("1", |(_, version)| version)
     }
 
     /// Describes each regression from this entry to `now`. If this entry is unfinished, only the verdict is compared.
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn only_figures_that_got_worse_are_reported_as_regressions() {
+    fn only_metrics_that_got_worse_are_reported_as_regressions() {
         assert!(sample_entry().worse(&sample_entry()).is_empty());
         let better = Accepted { exposed_s: 0.1, margin: Some(1), refuting: BTreeMap::new(), ..sample_entry() };
         assert!(sample_entry().worse(&better).is_empty());

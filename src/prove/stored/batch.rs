@@ -31,7 +31,7 @@ pub enum Failed {
     /// A run exceeded the limit on simulation events.
     #[error("the run with seed {seed} exceeded the limit of {events} simulation events; raise `limits.events`")]
     Limit {
-        /// The limit that was exceeded.
+        /// The limit on simulation events that was exceeded.
         events: u64,
         /// The seed of the run.
         seed: u64,
@@ -39,7 +39,7 @@ pub enum Failed {
     /// The search was interrupted. Completed batches are in the journal.
     #[error("the simulation was interrupted")]
     Stopped,
-    /// The time budget ran out during a batch.
+    /// The search's time budget ran out during a batch of runs.
     #[error("the time budget ran out")]
     Over,
     /// The worker threads could not be created.
@@ -119,33 +119,33 @@ pub struct Work<'a> {
 
 /// Runs batches of simulations on a thread pool, and handles the journal, progress reports and the time budget.
 pub(in crate::prove) struct BatchRunner<'a, 'w> {
-    part: Option<Part>,
+    shard: Option<Part>,
     work: &'a mut Work<'w>,
     pool: rayon::ThreadPool,
     /// The name and result of each completed batch, in order.
     pub(in crate::prove) batches: Vec<(String, BatchResult)>,
-    /// Number of time budget checks so far. `over_after` is the first check at which the budget had run out.
-    looks: u64,
-    over_after: Option<u64>,
-    told: Mutex<ProgressState>,
+    /// Number of time budget checks so far. `timed_out_at_check` is the first check at which the budget had run out.
+    time_check_count: u64,
+    timed_out_at_check: Option<u64>,
+    last_progress: Mutex<ProgressState>,
 }
 
 /// The most recently reported stage and progress.
 #[derive(Debug, Default)]
 struct ProgressState {
-    what: String,
+    stage_name: String,
     done: u64,
-    of: u64,
+    total: u64,
 }
 
 impl ProgressState {
     /// Reports one more finished item. A batch can take minutes, so progress is also reported within it.
     fn report_item_done(state: &Mutex<ProgressState>, progress: &(dyn Fn(&str, u64, u64) + Sync)) {
         let mut state = state.lock().unwrap_or_else(PoisonError::into_inner);
-        if state.done < state.of {
+        if state.done < state.total {
             state.done += 1;
             // Report while holding the lock, so that the reported count never decreases.
-            progress(&state.what, state.done, state.of);
+            progress(&state.stage_name, state.done, state.total);
         }
     }
 }
@@ -158,34 +158,34 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         let pool = rayon::ThreadPoolBuilder::new().num_threads(work.jobs).build();
         let pool = pool.map_err(|error| Failed::Threads(error.to_string()))?;
         Ok(BatchRunner {
-            part: None,
+            shard: None,
             work,
             pool,
             batches: Vec::new(),
-            looks: 0,
-            over_after: None,
-            told: Mutex::default(),
+            time_check_count: 0,
+            timed_out_at_check: None,
+            last_progress: Mutex::default(),
         })
     }
 
-    /// Restricts the runner to the batches of one shard, if `part` is given.
-    pub(in crate::prove) fn with_shard(self, part: Option<Part>) -> BatchRunner<'a, 'w> {
-        BatchRunner { part, ..self }
+    /// Restricts the runner to the batches of one shard, if `shard` is given.
+    pub(in crate::prove) fn with_shard(self, shard: Option<Part>) -> BatchRunner<'a, 'w> {
+        BatchRunner { shard, ..self }
     }
 
     /// Checks whether the time budget has run out, and counts the check. Once true, it stays true.
     pub(in crate::prove) fn poll_is_out_of_time(&mut self) -> bool {
-        if self.over_after.is_none() && (self.work.over)() {
-            self.over_after = Some(self.looks);
+        if self.timed_out_at_check.is_none() && (self.work.over)() {
+            self.timed_out_at_check = Some(self.time_check_count);
         }
-        self.looks += 1;
-        self.over_after.is_some()
+        self.time_check_count += 1;
+        self.timed_out_at_check.is_some()
     }
 
     /// The number of time budget checks that passed before the budget ran out. The sequence of checks is deterministic,
     /// so a verifier that stops at the same check gets the same result.
     pub(in crate::prove) const fn time_checks_before_timeout(&self) -> Option<u64> {
-        self.over_after
+        self.timed_out_at_check
     }
 
     /// The threads, progress callback and cancellation flag of this search, for a nested search to use.
@@ -209,10 +209,11 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
 
     /// Reports progress. If the total `total` is known, each item that `map_parallel` then finishes is reported too.
     pub(in crate::prove) fn report_progress(&self, stage_name: &str, done: u64, total: u64) {
-        let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
-        // Cross-checked injections run twice and are counted twice, but the reported count must never decrease.
-        let done = if told.what == stage_name && total > 0 { done.max(told.done) } else { done };
-        *told = ProgressState { what: stage_name.to_owned(), done, of: total };
+        let mut told = self.last_progress.lock().unwrap_or_else(PoisonError::into_inner);
+        // Fault injections that are cross-checked run twice and are counted twice, but the reported progress must never
+        // decrease.
+        let done = if told.stage_name == stage_name && total > 0 { done.max(told.done) } else { done };
+        *told = ProgressState { stage_name: stage_name.to_owned(), done, total };
         (self.work.progress)(stage_name, done, total);
     }
 
@@ -222,7 +223,7 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         items: &[P],
         map_item: impl Fn(&P) -> R + Sync,
     ) -> Vec<R> {
-        let (told, progress) = (&self.told, self.work.progress);
+        let (told, progress) = (&self.last_progress, self.work.progress);
         let counted = |piece: &P| {
             let result = map_item(piece);
             ProgressState::report_item_done(told, progress);
@@ -246,7 +247,7 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         if !(self.work.over)() {
             return Failed::Stopped;
         }
-        self.over_after = self.over_after.or(Some(self.looks.saturating_sub(1)));
+        self.timed_out_at_check = self.timed_out_at_check.or(Some(self.time_check_count.saturating_sub(1)));
         Failed::Over
     }
 
@@ -257,7 +258,7 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
 
     /// Whether an earlier check found the time budget exhausted. Does not count as a check.
     pub(in crate::prove) const fn has_timed_out(&self) -> bool {
-        self.over_after.is_some()
+        self.timed_out_at_check.is_some()
     }
 
     /// Returns a batch's result from the journal, or computes it with `run` and stores it. A batch of another shard
@@ -271,7 +272,7 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         if self.work.stop.load(Ordering::Relaxed) {
             return Err(self.cancellation_error());
         }
-        if self.part.is_some_and(|part| !part.contains_batch(name)) {
+        if self.shard.is_some_and(|part| !part.shard_contains_batch(name)) {
             return Ok(BatchResult { tally: Tally { runs, ..Tally::default() }, ..BatchResult::default() });
         }
         let journal = &self.work.journal;

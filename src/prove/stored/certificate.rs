@@ -14,7 +14,7 @@ use crate::prove::ask::{self, Ask};
 use crate::prove::assess::risk::StoredRisk;
 use crate::prove::assess::violations::Violations;
 use crate::prove::explore::alike::{Manner, Reach};
-use crate::prove::explore::screening::{FaultSampleScreening, SCREENED_COURSE};
+use crate::prove::explore::screening::{FaultSampleScreening, SCREENED_SEARCH_VERSION};
 use crate::prove::explore::search::{self, AnalysisDepth, Course};
 use crate::prove::report::Proof;
 use crate::scenario::{self, Own, Scenario};
@@ -24,7 +24,7 @@ use crate::sim::outcome::Verdict;
 /// Version of the proof certificate format.
 pub const SCHEMA: u32 = 1;
 
-/// A record of a proof from which others can verify it.
+/// A certificate: the scenario, options and results of a proof, from which others can verify the proof.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Certificate {
     /// Version of this format.
@@ -89,7 +89,7 @@ pub struct CertificateFile {
 }
 
 impl CertificateFile {
-    /// The certificate file of a proof.
+    /// Builds the contents of `certificate.json` for a proof.
     pub fn new(plan: &Scenario, ask: &Ask, proof: &Proof) -> CertificateFile {
         CertificateFile { certificate: certificate(plan, ask, proof), risks: CertifiedRisks::of(proof) }
     }
@@ -126,7 +126,7 @@ pub struct Asked {
     /// Whether the search was to stop after the first batch that refutes the plan.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fail_fast: bool,
-    /// Version of the search procedure, which determines the order and length of the runs.
+    /// Version of the proof's search algorithm, which determines the order and length of the runs.
     #[serde(default = "first_search_version", skip_serializing_if = "is_first_search_version")]
     pub course: u32,
     /// The expected faults per hour, if the numbers of faults were weighted by probability.
@@ -161,8 +161,13 @@ const fn verdict_name(verdict: Verdict) -> &'static str {
 }
 
 /// The names of all custom invariants, strategies and fault kinds.
-fn custom_definition_names(own: &Own) -> Vec<String> {
-    own.laws().iter().map(|law| law.name().to_owned()).chain(own.names().map(str::to_owned)).collect()
+fn custom_definition_names(custom_catalog: &Own) -> Vec<String> {
+    custom_catalog
+        .laws()
+        .iter()
+        .map(|law| law.name().to_owned())
+        .chain(custom_catalog.names().map(str::to_owned))
+        .collect()
 }
 
 /// Builds the certificate of a proof.
@@ -184,7 +189,7 @@ pub fn certificate(plan: &Scenario, ask: &Ask, proof: &Proof) -> Certificate {
             statics: ask.statics,
             every_placement: proof.scope.every_placement,
             fail_fast: proof.scope.fail_fast,
-            course: if proof.was_screened { SCREENED_COURSE } else { Course::NEWEST as u32 },
+            course: if proof.was_screened { SCREENED_SEARCH_VERSION } else { Course::NEWEST as u32 },
             faults_per_hour: ask.faults_per_hour,
             own: custom_definition_names(&plan.own),
         },
@@ -289,7 +294,7 @@ impl Certificate {
     /// # Errors
     /// If a run cannot be completed.
     pub fn prove_again(&self, plan: &Scenario, ask: &Ask, work: &mut Work<'_>) -> Result<Proof, Failed> {
-        let screening = if self.asked.course == SCREENED_COURSE {
+        let screening = if self.asked.course == SCREENED_SEARCH_VERSION {
             FaultSampleScreening::Allowed
         } else {
             FaultSampleScreening::Disabled
@@ -297,7 +302,7 @@ impl Certificate {
         search::prove_to_depth(plan, ask, self.manner(), screening, AnalysisDepth::Counterexample, work)
     }
 
-    /// Whether the time budget had run out at check number `look`, counted from 0.
+    /// Whether the proof's time budget had run out at its time check number `look`, counted from 0.
     pub fn was_over(&self, look: u64) -> bool {
         self.over_after.is_some_and(|after| look >= after) && !self.must_rerun_until_refuted()
     }
@@ -376,7 +381,7 @@ fn describe_impossible_run_counts(batch_name: &str, tally: &Tally) -> Option<Str
 pub struct Verifier<'c> {
     certificate: &'c Certificate,
     violations: Option<&'c BTreeMap<String, Violations>>,
-    every: usize,
+    rerun_every_nth: usize,
     /// Number of batches that were run again.
     pub again: u64,
     /// Number of runs in the batches that were run again.
@@ -388,7 +393,14 @@ pub struct Verifier<'c> {
 impl<'c> Verifier<'c> {
     /// Creates a verifier that repeats every `every`-th batch. With 1, it repeats all batches.
     pub fn new(certificate: &'c Certificate, every: usize) -> Verifier<'c> {
-        Verifier { certificate, violations: None, every: every.max(1), again: 0, runs: 0, differing: Vec::new() }
+        Verifier {
+            certificate,
+            violations: None,
+            rerun_every_nth: every.max(1),
+            again: 0,
+            runs: 0,
+            differing: Vec::new(),
+        }
     }
 
     /// Also checks each batch's recorded flaws and residual risks (avoidable and unavoidable harm from faults). Without
@@ -405,7 +417,7 @@ impl<'c> Verifier<'c> {
 impl Journal for Verifier<'_> {
     fn known(&self, batch: &str) -> Option<Tally> {
         let place = self.batch_index(batch)?;
-        (!place.is_multiple_of(self.every)).then(|| self.certificate.batches[place].1.clone())
+        (!place.is_multiple_of(self.rerun_every_nth)).then(|| self.certificate.batches[place].1.clone())
     }
 
     fn known_violations(&self, batch: &str) -> Option<Violations> {

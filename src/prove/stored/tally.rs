@@ -46,8 +46,8 @@ pub struct Tally {
     pub lost_max: u64,
     /// The lowest etcd failure tolerance in any run. `None` if etcd is not observable.
     pub margin_min: Option<i64>,
-    /// The clearest refuting run: by catalog order of the violated invariant, then by the most time at risk beyond that
-    /// of the same faults without an upgrade, then the earliest.
+    /// The run that best illustrates the failure. Failing runs are ranked by catalog order of the violated invariant,
+    /// then by the most time at risk beyond that of the same faults without an upgrade, then by run order.
     pub first: Option<Witness>,
     /// Histograms of the runs' lost requests and durations.
     #[serde(default)]
@@ -90,7 +90,7 @@ pub struct Witness {
 
 impl Witness {
     /// The sort key that puts the clearest refutation first.
-    fn sort_key(&self) -> (usize, std::cmp::Reverse<u64>) {
+    fn clearest_refutation_sort_key(&self) -> (usize, std::cmp::Reverse<u64>) {
         let law = laws::CATALOG.iter().position(|law| law.name() == self.law).unwrap_or(usize::MAX);
         let ordinary = self.ordinary.as_ref().map_or(0, |cost| cost.exposed);
         (law, std::cmp::Reverse(self.exposed_ns.saturating_sub(ordinary)))
@@ -113,8 +113,12 @@ impl Tally {
         !self.by_kind.is_empty() && (self.refuted > 0 || !self.ordinary.is_empty())
     }
 
-    fn keep_clearest_witness(&mut self, witness: &Witness) {
-        if self.first.as_ref().is_none_or(|shown| witness.sort_key() < shown.sort_key()) {
+    fn keep_clearest_refuting_run(&mut self, witness: &Witness) {
+        if self
+            .first
+            .as_ref()
+            .is_none_or(|shown| witness.clearest_refutation_sort_key() < shown.clearest_refutation_sort_key())
+        {
             self.first = Some(witness.clone());
         }
     }
@@ -125,16 +129,16 @@ impl Tally {
 pub struct Seen {
     verdict: Verdict,
     events: u64,
-    exposed: u64,
-    lost: u64,
-    margin: Option<i64>,
+    time_at_risk_ns: u64,
+    lost_requests: u64,
+    min_etcd_margin: Option<i64>,
     digest: String,
     /// The injected fault kinds, joined by a plus sign. Empty without faults.
-    kinds: String,
+    fault_kinds: String,
     witness: Option<Witness>,
-    ordinary: Option<Ordinary>,
-    followed: bool,
-    point: Point,
+    baseline_comparison: Option<Ordinary>,
+    stopped_early: bool,
+    sweep_point: Point,
     violations: Vec<Violation>,
 }
 
@@ -155,20 +159,20 @@ impl Seen {
         Seen {
             verdict: outcome.verdict,
             events: outcome.events,
-            exposed: (outcome.requests.exposed_s * 1e9).round() as u64,
-            lost: outcome.requests.lost,
-            margin: outcome.etcd.as_ref().map(|etcd| etcd.min_margin),
+            time_at_risk_ns: (outcome.requests.exposed_s * 1e9).round() as u64,
+            lost_requests: outcome.requests.lost,
+            min_etcd_margin: outcome.etcd.as_ref().map(|etcd| etcd.min_margin),
             digest: outcome.digest.clone(),
-            kinds: faults.iter().map(|fault| fault.kind.entry.name).collect::<Vec<_>>().join(" + "),
+            fault_kinds: faults.iter().map(|fault| fault.kind.entry.name).collect::<Vec<_>>().join(" + "),
             witness,
-            ordinary: None,
-            followed: false,
-            point: Point::of(outcome),
+            baseline_comparison: None,
+            stopped_early: false,
+            sweep_point: Point::of(outcome),
             violations: Vec::new(),
         }
     }
 
-    /// Summarizes a run with these faults, excusing the harm that they also do without an upgrade.
+    /// Summarizes a run with these faults, excluding the harm that the same faults also do without an upgrade.
     pub(in crate::prove) fn from_classified_outcome(
         mut outcome: Outcome,
         faults: &[(&FaultSpec, Time)],
@@ -176,11 +180,15 @@ impl Seen {
         spec: &Spec,
         stop: &AtomicBool,
     ) -> Result<Seen, InternalError> {
-        let HarmClassification { ordinary: cost, violations } = classifier.classify(&mut outcome, faults, stop)?;
+        let HarmClassification { harm_without_upgrade: cost, violations } =
+            classifier.classify(&mut outcome, faults, stop)?;
         let specs: Vec<&FaultSpec> = faults.iter().map(|(fault, _)| *fault).collect();
         let mut seen = Seen { violations, ..Seen::of(&outcome, &specs, spec) };
-        seen.ordinary =
-            cost.as_ref().map(|cost| Ordinary { exposed: cost.exposed, lasts: cost.lasts, in_upgrade: seen.exposed });
+        seen.baseline_comparison = cost.as_ref().map(|cost| Ordinary {
+            exposed: cost.exposed,
+            lasts: cost.lasts,
+            in_upgrade: seen.time_at_risk_ns,
+        });
         if let Some(witness) = &mut seen.witness {
             witness.ordinary = cost;
         }
@@ -189,7 +197,7 @@ impl Seen {
 
     /// Marks the run as stopped early after recovery, which leaves the duration of its upgrade unknown.
     pub(in crate::prove) fn mark_stopped_early(self) -> Seen {
-        Seen { followed: true, point: self.point.without_duration(), ..self }
+        Seen { stopped_early: true, sweep_point: self.sweep_point.without_duration(), ..self }
     }
 
     /// Whether the run has a violation with this key.
@@ -219,29 +227,29 @@ pub struct Sum {
 }
 
 impl Sum {
-    /// Adds one run.
+    /// Adds one run's summary to the totals.
     pub fn add(&mut self, seen: Seen) {
         let tally = &mut self.tally;
         tally.runs += 1;
         tally.events += seen.events;
-        tally.followed += u64::from(seen.followed);
+        tally.followed += u64::from(seen.stopped_early);
         tally.refuted += u64::from(seen.verdict == Verdict::Refuted);
         tally.undecided += u64::from(seen.verdict == Verdict::Undecided);
-        tally.exposed_max = tally.exposed_max.max(seen.exposed);
-        tally.lost_max = tally.lost_max.max(seen.lost);
-        tally.margin_min = min_of_known(tally.margin_min, seen.margin);
-        tally.sweep.add(seen.point);
-        if let Some(ordinary) = seen.ordinary {
-            tally.ordinary.entry(seen.kinds.clone()).or_default().add(ordinary);
+        tally.exposed_max = tally.exposed_max.max(seen.time_at_risk_ns);
+        tally.lost_max = tally.lost_max.max(seen.lost_requests);
+        tally.margin_min = min_ignoring_none(tally.margin_min, seen.min_etcd_margin);
+        tally.sweep.add(seen.sweep_point);
+        if let Some(ordinary) = seen.baseline_comparison {
+            tally.ordinary.entry(seen.fault_kinds.clone()).or_default().add(ordinary);
         }
-        if !seen.kinds.is_empty() {
-            let counts = tally.by_kind.entry(seen.kinds).or_default();
+        if !seen.fault_kinds.is_empty() {
+            let counts = tally.by_kind.entry(seen.fault_kinds).or_default();
             counts.runs += 1;
             counts.refuted += u64::from(seen.verdict == Verdict::Refuted);
         }
         if let Some(witness) = seen.witness {
             *tally.by_law.entry(witness.law.clone()).or_default() += 1;
-            tally.keep_clearest_witness(&witness);
+            tally.keep_clearest_refuting_run(&witness);
         }
         self.violations.add_run(seen.violations);
         self.digest.update(seen.digest.as_bytes());
@@ -250,7 +258,7 @@ impl Sum {
     /// Adds the totals of another set of runs.
     pub fn add_tally(&mut self, other: &Tally) {
         let tally = &mut self.tally;
-        // Saturate, because the counts may come from an edited file.
+        // Use saturating addition, because the counts may come from a hand-edited file.
         tally.runs = tally.runs.saturating_add(other.runs);
         tally.events = tally.events.saturating_add(other.events);
         tally.followed = tally.followed.saturating_add(other.followed);
@@ -258,7 +266,7 @@ impl Sum {
         tally.undecided = tally.undecided.saturating_add(other.undecided);
         tally.exposed_max = tally.exposed_max.max(other.exposed_max);
         tally.lost_max = tally.lost_max.max(other.lost_max);
-        tally.margin_min = min_of_known(tally.margin_min, other.margin_min);
+        tally.margin_min = min_ignoring_none(tally.margin_min, other.margin_min);
         tally.sweep.add_sweep(&other.sweep);
         for (kinds, counts) in &other.by_kind {
             let sum = tally.by_kind.entry(kinds.clone()).or_default();
@@ -273,12 +281,12 @@ impl Sum {
             *sum = sum.saturating_add(*count);
         }
         if let Some(witness) = &other.first {
-            tally.keep_clearest_witness(witness);
+            tally.keep_clearest_refuting_run(witness);
         }
         self.digest.update(other.digest.as_bytes());
     }
 
-    /// The totals so far, without the digest.
+    /// The totals accumulated so far. Their `digest` is not yet computed.
     pub const fn so_far(&self) -> &Tally {
         &self.tally
     }
@@ -299,7 +307,7 @@ fn is_zero(count: &u64) -> bool {
     *count == 0
 }
 
-fn min_of_known(one: Option<i64>, other: Option<i64>) -> Option<i64> {
+fn min_ignoring_none(one: Option<i64>, other: Option<i64>) -> Option<i64> {
     match (one, other) {
         (Some(one), Some(other)) => Some(one.min(other)),
         (one, other) => one.or(other),

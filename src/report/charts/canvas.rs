@@ -34,18 +34,18 @@ pub(crate) struct TextLabel {
     pub(crate) x: i32,
     pub(crate) y: i32,
     pub(crate) text: String,
-    pub(crate) size: i32,
+    pub(crate) font_size: i32,
     pub(crate) bold: bool,
-    pub(crate) ink: Rgba,
-    pub(crate) side: Align,
+    pub(crate) color: Rgba,
+    pub(crate) align: Align,
 }
 
 impl TextLabel {
     /// The left and right edge of the text, in pixels.
     #[cfg(test)]
     pub(crate) fn edges(&self) -> (i32, i32) {
-        let width = text_width(&self.text, self.size, self.bold);
-        match self.side {
+        let width = text_width(&self.text, self.font_size, self.bold);
+        match self.align {
             Align::Start => (self.x, self.x + width),
             Align::Middle => (self.x - width / 2, self.x + width - width / 2),
             Align::End => (self.x - width, self.x),
@@ -57,15 +57,15 @@ impl TextLabel {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum DrawPrimitive {
     /// A filled rectangle.
-    Fill { x: i32, y: i32, w: i32, h: i32, ink: Rgba },
-    /// A line.
-    Line { from: (i32, i32), to: (i32, i32), ink: Rgba, width: u32 },
-    /// Connected lines.
-    Path { points: Vec<(i32, i32)>, ink: Rgba, width: u32 },
-    /// Text.
+    Fill { x: i32, y: i32, w: i32, h: i32, color: Rgba },
+    /// A straight line between two points.
+    Line { from: (i32, i32), to: (i32, i32), color: Rgba, width: u32 },
+    /// A polyline through `points`.
+    Path { points: Vec<(i32, i32)>, color: Rgba, width: u32 },
+    /// A text label.
     Text(TextLabel),
     /// A filled or outlined circle.
-    Dot { at: (i32, i32), radius: i32, ink: Rgba, filled: bool },
+    Dot { center: (i32, i32), radius: i32, color: Rgba, filled: bool },
 }
 
 /// A drawing under construction.
@@ -76,40 +76,40 @@ pub(crate) struct Canvas {
     /// Height in pixels.
     pub(crate) height: i32,
     /// The shapes in painting order: later ones cover earlier ones.
-    pub(crate) marks: Vec<DrawPrimitive>,
+    pub(crate) shapes: Vec<DrawPrimitive>,
 }
 
 impl Canvas {
     /// Creates an empty canvas.
     pub(crate) const fn new(width: i32, height: i32) -> Canvas {
-        Canvas { width, height, marks: Vec::new() }
+        Canvas { width, height, shapes: Vec::new() }
     }
 
     /// Draws a filled rectangle, unless its area is zero.
     pub(crate) fn fill(&mut self, x: i32, y: i32, w: i32, h: i32, color: Rgba) {
         if w > 0 && h > 0 {
-            self.marks.push(DrawPrimitive::Fill { x, y, w, h, ink: color });
+            self.shapes.push(DrawPrimitive::Fill { x, y, w, h, color });
         }
     }
 
     /// Draws a line that is one pixel wide.
     pub(crate) fn line(&mut self, from: (i32, i32), to: (i32, i32), color: Rgba) {
-        self.marks.push(DrawPrimitive::Line { from, to, ink: color, width: 1 });
+        self.shapes.push(DrawPrimitive::Line { from, to, color, width: 1 });
     }
 
     /// Draws a polyline.
     pub(crate) fn path(&mut self, points: Vec<(i32, i32)>, color: Rgba, width: u32) {
-        self.marks.push(DrawPrimitive::Path { points, ink: color, width });
+        self.shapes.push(DrawPrimitive::Path { points, color, width });
     }
 
     /// Draws a filled circle.
     pub(crate) fn dot(&mut self, at: (i32, i32), radius: i32, color: Rgba) {
-        self.marks.push(DrawPrimitive::Dot { at, radius, ink: color, filled: true });
+        self.shapes.push(DrawPrimitive::Dot { center: at, radius, color, filled: true });
     }
 
     /// Draws the outline of a circle.
     pub(crate) fn ring(&mut self, at: (i32, i32), radius: i32, color: Rgba) {
-        self.marks.push(DrawPrimitive::Dot { at, radius, ink: color, filled: false });
+        self.shapes.push(DrawPrimitive::Dot { center: at, radius, color, filled: false });
     }
 
     /// Fills a rectangle with diagonal lines `spacing` pixels apart, so that it stands out without colour.
@@ -128,28 +128,28 @@ impl Canvas {
     /// Draws text, with control characters escaped.
     pub(crate) fn text(&mut self, at: (i32, i32), text: &str, size: i32, color: Rgba, align: Align) {
         let (x, y) = at;
-        self.marks.push(DrawPrimitive::Text(TextLabel {
+        self.shapes.push(DrawPrimitive::Text(TextLabel {
             x,
             y,
             text: drawable(text),
-            size,
+            font_size: size,
             bold: false,
-            ink: color,
-            side: align,
+            color,
+            align,
         }));
     }
 
     /// Draws bold text, with control characters escaped.
     pub(crate) fn bold_text(&mut self, at: (i32, i32), text: &str, size: i32, color: Rgba, align: Align) {
         let (x, y) = at;
-        self.marks.push(DrawPrimitive::Text(TextLabel {
+        self.shapes.push(DrawPrimitive::Text(TextLabel {
             x,
             y,
             text: drawable(text),
-            size,
+            font_size: size,
             bold: true,
-            ink: color,
-            side: align,
+            color,
+            align,
         }));
     }
 
@@ -164,11 +164,11 @@ impl Canvas {
     /// Renders the drawing as PNG.
     pub(crate) fn png(&self) -> Result<Vec<u8>, DrawError> {
         /// plotters places text higher in bitmaps than in SVG, by this fraction of the font size (measured with 0.3.7).
-        const BITMAP_TEXT_OFFSET: f64 = 0.12;
+        const BITMAP_TEXT_OFFSET_EM: f64 = 0.12;
         let (width, height) = self.size();
         let mut pixels = vec![0; width as usize * height as usize * 3];
         let backend = BitMapBackend::with_buffer(&mut pixels, (width, height));
-        self.draw_to_backend(backend.into_drawing_area(), BITMAP_TEXT_OFFSET)?;
+        self.draw_to_backend(backend.into_drawing_area(), BITMAP_TEXT_OFFSET_EM)?;
         encode_png(&pixels, width, height).map_err(|error| DrawError(error.to_string()))
     }
 
@@ -179,54 +179,55 @@ impl Canvas {
     fn draw_to_backend<B: DrawingBackend>(
         &self,
         area: DrawingArea<B, plotters::coord::Shift>,
-        drop: f64,
+        text_offset_em: f64,
     ) -> Result<(), DrawError> {
         register_fonts()?;
-        area.fill(&to_plotters_color(WHITE)).map_err(draw_error)?;
-        for mark in &self.marks {
+        area.fill(&to_plotters_color(WHITE)).map_err(to_draw_error)?;
+        for mark in &self.shapes {
             match mark {
-                DrawPrimitive::Fill { x, y, w, h, ink } => {
+                DrawPrimitive::Fill { x, y, w, h, color: ink } => {
                     let corners = [(*x, *y), (x + w, y + h)];
-                    area.draw(&Rectangle::new(corners, to_plotters_color(*ink).filled())).map_err(draw_error)?;
+                    area.draw(&Rectangle::new(corners, to_plotters_color(*ink).filled())).map_err(to_draw_error)?;
                 }
-                DrawPrimitive::Line { from, to, ink, width } => {
+                DrawPrimitive::Line { from, to, color: ink, width } => {
                     let style = to_plotters_color(*ink).stroke_width(*width);
-                    area.draw(&PathElement::new(vec![*from, *to], style)).map_err(draw_error)?;
+                    area.draw(&PathElement::new(vec![*from, *to], style)).map_err(to_draw_error)?;
                 }
-                DrawPrimitive::Path { points, ink, width } => {
+                DrawPrimitive::Path { points, color: ink, width } => {
                     let style = to_plotters_color(*ink).stroke_width(*width);
-                    area.draw(&PathElement::new(points.clone(), style)).map_err(draw_error)?;
+                    area.draw(&PathElement::new(points.clone(), style)).map_err(to_draw_error)?;
                 }
-                DrawPrimitive::Dot { at, radius, ink, filled } => {
+                DrawPrimitive::Dot { center: at, radius, color: ink, filled } => {
                     let style = if *filled {
                         to_plotters_color(*ink).filled()
                     } else {
                         to_plotters_color(*ink).stroke_width(2)
                     };
-                    area.draw(&Circle::new(*at, *radius, style)).map_err(draw_error)?;
+                    area.draw(&Circle::new(*at, *radius, style)).map_err(to_draw_error)?;
                 }
                 DrawPrimitive::Text(words) => {
-                    let down = (f64::from(words.size) * drop).round() as i32;
-                    let ink = to_plotters_color(words.ink);
-                    let style = font(words.size, words.bold)
+                    let down = (f64::from(words.font_size) * text_offset_em).round() as i32;
+                    let ink = to_plotters_color(words.color);
+                    let style = font(words.font_size, words.bold)
                         .into_text_style(&area)
                         .color(&ink)
-                        .pos(Pos::new(to_plotters_anchor(words.side), VPos::Center));
-                    area.draw(&Text::new(words.text.as_str(), (words.x, words.y + down), style)).map_err(draw_error)?;
+                        .pos(Pos::new(to_plotters_anchor(words.align), VPos::Center));
+                    area.draw(&Text::new(words.text.as_str(), (words.x, words.y + down), style))
+                        .map_err(to_draw_error)?;
                 }
             }
         }
-        area.present().map_err(draw_error)
+        area.present().map_err(to_draw_error)
     }
 }
 
 /// Width of the text in pixels when it is rendered in a PNG.
 pub(crate) fn text_width(text: &str, size: i32, bold: bool) -> i32 {
     /// Estimated character width as a fraction of the font size, for when the text cannot be measured.
-    const FALLBACK_CHAR_WIDTH: f64 = 0.55;
+    const FALLBACK_CHAR_WIDTH_EM: f64 = 0.55;
     let measured = register_fonts().ok().and_then(|()| font(size, bold).box_size(&drawable(text)).ok());
     measured.map_or_else(
-        || (f64::from(size) * FALLBACK_CHAR_WIDTH * text.chars().count() as f64) as i32,
+        || (f64::from(size) * FALLBACK_CHAR_WIDTH_EM * text.chars().count() as f64) as i32,
         |(width, _)| width as i32,
     )
 }
@@ -254,16 +255,16 @@ fn font(size: i32, bold: bool) -> FontDesc<'static> {
 
 /// Registers the embedded fonts with plotters, once per process.
 fn register_fonts() -> Result<(), DrawError> {
-    static DONE: OnceLock<bool> = OnceLock::new();
-    let done = DONE.get_or_init(|| {
+    static FONTS_REGISTERED: OnceLock<bool> = OnceLock::new();
+    let done = FONTS_REGISTERED.get_or_init(|| {
         register_font("sans-serif", FontStyle::Normal, dejavu::sans::regular()).is_ok()
             && register_font("sans-serif", FontStyle::Bold, dejavu::sans::bold()).is_ok()
     });
     if *done { Ok(()) } else { Err(DrawError("the built-in font could not be loaded".to_owned())) }
 }
 
-const fn to_plotters_anchor(side: Align) -> HPos {
-    match side {
+const fn to_plotters_anchor(align: Align) -> HPos {
+    match align {
         Align::Start => HPos::Left,
         Align::Middle => HPos::Center,
         Align::End => HPos::Right,
@@ -280,7 +281,8 @@ fn encode_png(pixels: &[u8], width: u32, height: u32) -> Result<Vec<u8>, png::En
     let mut file = Vec::new();
     let mut encoder = png::Encoder::new(&mut file, width, height);
     encoder.set_color(png::ColorType::Rgb);
-    // Charts are mostly flat colour. Trying other filters or higher levels takes longer than simulating a small run.
+    // Charts are mostly flat colour, so compress quickly: trying other PNG filters or higher compression levels takes
+    // longer than simulating a small run.
     encoder.set_deflate_compression(png::DeflateCompression::Level(2));
     encoder.set_filter(png::Filter::Up);
     let mut writer = encoder.write_header()?;
@@ -289,21 +291,21 @@ fn encode_png(pixels: &[u8], width: u32, height: u32) -> Result<Vec<u8>, png::En
     Ok(file)
 }
 
-fn draw_error<E: std::error::Error + Send + Sync>(error: DrawingAreaErrorKind<E>) -> DrawError {
+fn to_draw_error<E: std::error::Error + Send + Sync>(error: DrawingAreaErrorKind<E>) -> DrawError {
     DrawError(error.to_string())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::charts::palette::{TEXT, VERMILLION};
+    use crate::report::charts::palette::{PRIMARY_TEXT_COLOR, VERMILLION};
 
     #[test]
-    fn a_hatch_stays_inside_its_rectangle() {
+    fn hatch_lines_stay_inside_their_rectangle() {
         let mut canvas = Canvas::new(100, 100);
         canvas.hatch(10, 20, 30, 12, 5, VERMILLION);
-        assert!(canvas.marks.len() > 5);
-        for mark in &canvas.marks {
+        assert!(canvas.shapes.len() > 5);
+        for mark in &canvas.shapes {
             let DrawPrimitive::Line { from, to, .. } = mark else { panic!("a hatch is lines") };
             for (x, y) in [from, to] {
                 assert!((10..=40).contains(x) && (20..=32).contains(y), "{mark:?}");
@@ -314,7 +316,13 @@ mod tests {
     #[test]
     fn names_cannot_break_out_of_the_svg() {
         let mut canvas = Canvas::new(300, 40);
-        canvas.text((5, 20), "</text><script>alert(1)</script>\u{1b}[31m\u{202e}&\u{ffff}", 12, TEXT, Align::Start);
+        canvas.text(
+            (5, 20),
+            "</text><script>alert(1)</script>\u{1b}[31m\u{202e}&\u{ffff}",
+            12,
+            PRIMARY_TEXT_COLOR,
+            Align::Start,
+        );
         let svg = canvas.svg().expect("it draws");
         assert!(!svg.contains("<script") && !svg.contains('\u{1b}') && !svg.contains('\u{202e}'), "{svg}");
         assert!(svg.contains("&lt;script&gt;") && svg.contains("\\u{1b}") && !svg.contains('\u{ffff}'), "{svg}");

@@ -6,27 +6,24 @@
 
 pub use super::canvas::DrawError;
 use super::canvas::{Align, Canvas, truncate_to};
-use super::legend::{self, Item, Swatch};
-use super::palette::{BLUE, GREEN, GRID, MUTED, SKY, TEXT, VERMILLION};
+use super::legend::{self, LegendEntry, Swatch};
+use super::palette::{BLUE, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, PRIMARY_TEXT_COLOR, SKY_BLUE, VERMILLION};
 use crate::fidelity::report::{Family, Figure, Setting, Verdict};
 use crate::fidelity::row::Unit;
 use crate::report::figures::counted;
-use crate::report::history::panels::{LABEL_SIZE, NOTE_FONT};
+use crate::report::history::panels::{LABEL_FONT_SIZE_PX, SMALL_FONT_SIZE_PX};
 
-/// Width of the image, in pixels.
-const WIDTH: i32 = 1200;
+const CHART_WIDTH_PX: i32 = 1200;
 /// Left and right edge of the content, in pixels.
-const MARGIN: (i32, i32) = (28, 1172);
+const CONTENT_X_RANGE_PX: (i32, i32) = (28, 1172);
 /// Left and right edge of each row's axis, in pixels.
-const AXIS: (i32, i32) = (350, 970);
+const AXIS_X_RANGE_PX: (i32, i32) = (350, 970);
 /// Top of the content below the title and legend, in pixels.
-const TOP: i32 = 92;
-/// Height of a row, in pixels.
-const ROW_HEIGHT: i32 = 24;
+const CONTENT_TOP_PX: i32 = 92;
+const ROW_HEIGHT_PX: i32 = 24;
 /// Height of the heading above each experiment configuration, in pixels.
-const HEADING_HEIGHT: i32 = 34;
-/// Radius of a dot, in pixels.
-const DOT_RADIUS: i32 = 5;
+const HEADING_HEIGHT_PX: i32 = 34;
+const DOT_RADIUS_PX: i32 = 5;
 
 /// Renders the plot as SVG.
 ///
@@ -45,18 +42,22 @@ pub fn png(family: &Family) -> Result<Vec<u8>, DrawError> {
 }
 
 fn draw_plot(family: &Family) -> Canvas {
-    let height = |setting: &Setting| HEADING_HEIGHT + ROW_HEIGHT * setting.rows.len() as i32;
-    let mut canvas = Canvas::new(WIDTH, TOP + family.settings.iter().map(height).sum::<i32>() + 20);
-    let title = truncate_to(&plot_title(family), MARGIN.1 - MARGIN.0, 22, true);
-    canvas.bold_text((MARGIN.0, 30), &title, 22, TEXT, Align::Start);
+    let height = |setting: &Setting| HEADING_HEIGHT_PX + ROW_HEIGHT_PX * setting.rows.len() as i32;
+    let mut canvas = Canvas::new(CHART_WIDTH_PX, CONTENT_TOP_PX + family.settings.iter().map(height).sum::<i32>() + 20);
+    let title = truncate_to(&plot_title(family), CONTENT_X_RANGE_PX.1 - CONTENT_X_RANGE_PX.0, 22, true);
+    canvas.bold_text((CONTENT_X_RANGE_PX.0, 30), &title, 22, PRIMARY_TEXT_COLOR, Align::Start);
     let items = vec![
-        Item::new(Swatch::Solid, SKY.with_opacity(60), "simulated, 5th to 95th percentile"),
-        Item::new(Swatch::Bar, BLUE, "simulated median (vertical line)"),
-        Item::new(Swatch::Dot, TEXT, "measured"),
-        Item::new(Swatch::Ring, MUTED, "measured but excluded: host was busy, or used for calibration"),
+        LegendEntry::new(Swatch::Solid, SKY_BLUE.with_opacity(60), "simulated, 5th to 95th percentile"),
+        LegendEntry::new(Swatch::Bar, BLUE, "simulated median (vertical line)"),
+        LegendEntry::new(Swatch::Dot, PRIMARY_TEXT_COLOR, "measured"),
+        LegendEntry::new(
+            Swatch::Ring,
+            MUTED_TEXT_COLOR,
+            "measured but excluded: host was busy, or used for calibration",
+        ),
     ];
-    legend::draw(&mut canvas, MARGIN.0, 54, MARGIN.1, &[("", items)]);
-    let mut top = TOP;
+    legend::draw_legend(&mut canvas, CONTENT_X_RANGE_PX.0, 54, CONTENT_X_RANGE_PX.1, &[("", items)]);
+    let mut top = CONTENT_TOP_PX;
     for setting in &family.settings {
         draw_experiment_setting(&mut canvas, top, setting);
         top += height(setting);
@@ -79,41 +80,47 @@ fn plot_title(family: &Family) -> String {
 }
 
 fn draw_experiment_setting(canvas: &mut Canvas, top: i32, setting: &Setting) {
-    let params = truncate_to(&setting.params, MARGIN.1 - MARGIN.0, LABEL_SIZE, true);
-    canvas.bold_text((MARGIN.0, top + HEADING_HEIGHT / 2), &params, LABEL_SIZE, TEXT, Align::Start);
+    let params = truncate_to(&setting.params, CONTENT_X_RANGE_PX.1 - CONTENT_X_RANGE_PX.0, LABEL_FONT_SIZE_PX, true);
+    canvas.bold_text(
+        (CONTENT_X_RANGE_PX.0, top + HEADING_HEIGHT_PX / 2),
+        &params,
+        LABEL_FONT_SIZE_PX,
+        PRIMARY_TEXT_COLOR,
+        Align::Start,
+    );
     for (index, row) in setting.rows.iter().enumerate() {
-        draw_metric_row(canvas, top + HEADING_HEIGHT + ROW_HEIGHT * index as i32 + ROW_HEIGHT / 2, row);
+        draw_metric_row(canvas, top + HEADING_HEIGHT_PX + ROW_HEIGHT_PX * index as i32 + ROW_HEIGHT_PX / 2, row);
     }
 }
 
 /// Draws the row of one metric, vertically centred on `y`.
 fn draw_metric_row(canvas: &mut Canvas, y: i32, row: &Figure) {
-    let name = truncate_to(&row.name, AXIS.0 - MARGIN.0 - 80, LABEL_SIZE, false);
-    canvas.text((MARGIN.0 + 12, y), &name, LABEL_SIZE, TEXT, Align::Start);
-    canvas.line((AXIS.0, y), (AXIS.1, y), GRID);
+    let name = truncate_to(&row.name, AXIS_X_RANGE_PX.0 - CONTENT_X_RANGE_PX.0 - 80, LABEL_FONT_SIZE_PX, false);
+    canvas.text((CONTENT_X_RANGE_PX.0 + 12, y), &name, LABEL_FONT_SIZE_PX, PRIMARY_TEXT_COLOR, Align::Start);
+    canvas.line((AXIS_X_RANGE_PX.0, y), (AXIS_X_RANGE_PX.1, y), GRID_LINE_COLOR);
     let (word, ink) = match row.verdict {
         Verdict::Fits => ("fits", GREEN),
         Verdict::Off => ("does not fit", VERMILLION),
         Verdict::TooWide => ("too wide", VERMILLION),
-        Verdict::NotJudged => ("excluded", MUTED),
-        Verdict::Fitted => ("calibrated", MUTED),
+        Verdict::NotJudged => ("excluded", MUTED_TEXT_COLOR),
+        Verdict::Fitted => ("calibrated", MUTED_TEXT_COLOR),
     };
-    canvas.bold_text((MARGIN.1, y), word, NOTE_FONT, ink, Align::End);
+    canvas.bold_text((CONTENT_X_RANGE_PX.1, y), word, SMALL_FONT_SIZE_PX, ink, Align::End);
     let shown = row.measured.iter().copied().chain([row.low, row.high, row.median]).flatten();
     let (from, to) = shown.fold((f64::INFINITY, f64::NEG_INFINITY), |(low, high), x| (low.min(x), high.max(x)));
     if from > to {
         canvas.text(
-            (AXIS.0 + 6, y),
+            (AXIS_X_RANGE_PX.0 + 6, y),
             "never occurred, in measurements or in simulation",
-            NOTE_FONT,
-            MUTED,
+            SMALL_FONT_SIZE_PX,
+            MUTED_TEXT_COLOR,
             Align::Start,
         );
         return;
     }
     let x = |value: f64| x_position(value, from, to);
     if let (Some(low), Some(high)) = (row.low, row.high) {
-        canvas.fill(x(low) - 1, y - 7, x(high) - x(low) + 2, 14, SKY.with_opacity(60));
+        canvas.fill(x(low) - 1, y - 7, x(high) - x(low) + 2, 14, SKY_BLUE.with_opacity(60));
     }
     if let Some(median) = row.median {
         canvas.fill(x(median) - 1, y - 9, 3, 18, BLUE);
@@ -121,25 +128,25 @@ fn draw_metric_row(canvas: &mut Canvas, y: i32, row: &Figure) {
     for (value, judged) in row.measured.iter().zip(&row.judged) {
         let Some(value) = value else { continue };
         if *judged {
-            canvas.dot((x(*value), y), DOT_RADIUS, TEXT)
+            canvas.dot((x(*value), y), DOT_RADIUS_PX, PRIMARY_TEXT_COLOR)
         } else {
-            canvas.ring((x(*value), y), DOT_RADIUS, MUTED)
+            canvas.ring((x(*value), y), DOT_RADIUS_PX, MUTED_TEXT_COLOR)
         }
     }
     let end = |value: f64| match row.unit {
         Unit::Count => format!("{value:.0}"),
         Unit::Seconds => format!("{value:.3} s"),
     };
-    canvas.text((AXIS.0 - 12, y), &end(from), NOTE_FONT, MUTED, Align::End);
+    canvas.text((AXIS_X_RANGE_PX.0 - 12, y), &end(from), SMALL_FONT_SIZE_PX, MUTED_TEXT_COLOR, Align::End);
     let never = row.measured.iter().filter(|value| value.is_none()).count();
     let last = (to > from).then(|| end(to));
     let never = (never > 0).then(|| format!("{never} absent"));
     let told: Vec<String> = last.into_iter().chain(never).collect();
-    canvas.text((AXIS.1 + 12, y), &told.join(", "), NOTE_FONT, MUTED, Align::Start);
+    canvas.text((AXIS_X_RANGE_PX.1 + 12, y), &told.join(", "), SMALL_FONT_SIZE_PX, MUTED_TEXT_COLOR, Align::Start);
 }
 
 /// The x coordinate of a value on an axis that spans `from` to `to`, or the middle of the axis if they are equal.
 fn x_position(value: f64, from: f64, to: f64) -> i32 {
     let share = if to > from { (value - from) / (to - from) } else { 0.5 };
-    AXIS.0 + 8 + (share * f64::from(AXIS.1 - AXIS.0 - 16)).round() as i32
+    AXIS_X_RANGE_PX.0 + 8 + (share * f64::from(AXIS_X_RANGE_PX.1 - AXIS_X_RANGE_PX.0 - 16)).round() as i32
 }

@@ -1,91 +1,97 @@
 //! Draws a chart's legend, wrapping its rows at the right edge.
 
 use super::canvas::{Align, Canvas, text_width};
-use super::palette::{AXIS_LINE, Rgba, TEXT};
-use crate::report::history::panels::NOTE_FONT;
+use super::palette::{AXIS_LINE_COLOR, PRIMARY_TEXT_COLOR, Rgba};
+use crate::report::history::panels::SMALL_FONT_SIZE_PX;
 
 /// The shape of a legend entry's colour sample.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Swatch {
-    /// A filled square.
+    /// A legend symbol drawn as a filled square.
     Solid,
-    /// A hatched square.
+    /// A legend symbol drawn as a hatched square.
     Hatched,
-    /// A thick line.
+    /// A legend symbol drawn as a thick line.
     Bar,
-    /// A filled circle.
+    /// A legend symbol drawn as a filled circle.
     Dot,
-    /// An outlined circle.
+    /// A legend symbol drawn as an outlined circle.
     Ring,
 }
 
-/// One legend entry.
+/// One legend entry: a colour sample and its text.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Item {
+pub(crate) struct LegendEntry {
     pub(crate) swatch: Swatch,
-    pub(crate) ink: Rgba,
+    pub(crate) color: Rgba,
     pub(crate) text: String,
 }
 
-impl Item {
-    pub(crate) fn new(swatch: Swatch, color: Rgba, text: impl Into<String>) -> Item {
-        Item { swatch, ink: color, text: text.into() }
+impl LegendEntry {
+    pub(crate) fn new(swatch: Swatch, color: Rgba, text: impl Into<String>) -> LegendEntry {
+        LegendEntry { swatch, color, text: text.into() }
     }
 
     fn width(&self) -> i32 {
-        SWATCH_SIZE + 6 + text_width(&self.text, NOTE_FONT, false)
+        SWATCH_SIZE_PX + 6 + text_width(&self.text, SMALL_FONT_SIZE_PX, false)
     }
 }
 
 /// Side length of a colour sample, in pixels.
-const SWATCH_SIZE: i32 = 12;
-/// Space between two entries, in pixels.
-const GAP: i32 = 18;
-/// Height of a row, in pixels.
-pub(crate) const ROW_HEIGHT: i32 = 20;
+const SWATCH_SIZE_PX: i32 = 12;
+const LEGEND_ENTRY_GAP_PX: i32 = 18;
+pub(crate) const LEGEND_ROW_HEIGHT_PX: i32 = 20;
 
-/// Draws each row of entries after its heading, wrapping rows that are too long. Returns the total height in pixels.
-pub(crate) fn draw(canvas: &mut Canvas, left: i32, top: i32, right: i32, rows: &[(&str, Vec<Item>)]) -> i32 {
-    let heads = rows.iter().map(|(head, _)| text_width(head, NOTE_FONT, true)).max().unwrap_or_default() + 14;
-    let mut y = top + ROW_HEIGHT / 2;
+/// Draws a legend: each row's heading, then its entries, wrapped if too long. Returns the total height in pixels.
+pub(crate) fn draw_legend(
+    canvas: &mut Canvas,
+    left: i32,
+    top: i32,
+    right: i32,
+    rows: &[(&str, Vec<LegendEntry>)],
+) -> i32 {
+    let heads = rows.iter().map(|(head, _)| text_width(head, SMALL_FONT_SIZE_PX, true)).max().unwrap_or_default() + 14;
+    let mut y = top + LEGEND_ROW_HEIGHT_PX / 2;
     for (head, items) in rows.iter().filter(|(_, items)| !items.is_empty()) {
-        canvas.bold_text((left, y), head, NOTE_FONT, TEXT, Align::Start);
+        canvas.bold_text((left, y), head, SMALL_FONT_SIZE_PX, PRIMARY_TEXT_COLOR, Align::Start);
         let mut x = left + heads;
         for item in items {
             if x + item.width() > right && x > left + heads {
                 x = left + heads;
-                y += ROW_HEIGHT;
+                y += LEGEND_ROW_HEIGHT_PX;
             }
-            draw_swatch(canvas, x, y - SWATCH_SIZE / 2, item);
-            canvas.text((x + SWATCH_SIZE + 6, y), &item.text, NOTE_FONT, TEXT, Align::Start);
-            x += item.width() + GAP;
+            draw_swatch(canvas, x, y - SWATCH_SIZE_PX / 2, item);
+            canvas.text((x + SWATCH_SIZE_PX + 6, y), &item.text, SMALL_FONT_SIZE_PX, PRIMARY_TEXT_COLOR, Align::Start);
+            x += item.width() + LEGEND_ENTRY_GAP_PX;
         }
-        y += ROW_HEIGHT;
+        y += LEGEND_ROW_HEIGHT_PX;
     }
-    y - ROW_HEIGHT / 2 - top
+    y - LEGEND_ROW_HEIGHT_PX / 2 - top
 }
 
 /// Draws a few items on one line, vertically centred on `y`, with text of this size.
-pub(crate) fn draw_row(canvas: &mut Canvas, mut x: i32, y: i32, items: &[Item], size: i32) {
+pub(crate) fn draw_row(canvas: &mut Canvas, mut x: i32, y: i32, items: &[LegendEntry], size: i32) {
     for item in items {
-        draw_swatch(canvas, x, y - SWATCH_SIZE / 2, item);
-        canvas.text((x + SWATCH_SIZE + 6, y), &item.text, size, TEXT, Align::Start);
-        x += SWATCH_SIZE + 6 + text_width(&item.text, size, false) + GAP;
+        draw_swatch(canvas, x, y - SWATCH_SIZE_PX / 2, item);
+        canvas.text((x + SWATCH_SIZE_PX + 6, y), &item.text, size, PRIMARY_TEXT_COLOR, Align::Start);
+        x += SWATCH_SIZE_PX + 6 + text_width(&item.text, size, false) + LEGEND_ENTRY_GAP_PX;
     }
 }
 
-fn draw_swatch(canvas: &mut Canvas, x: i32, y: i32, item: &Item) {
+fn draw_swatch(canvas: &mut Canvas, x: i32, y: i32, item: &LegendEntry) {
     match item.swatch {
-        Swatch::Solid => canvas.fill(x, y, SWATCH_SIZE, SWATCH_SIZE, item.ink),
+        Swatch::Solid => canvas.fill(x, y, SWATCH_SIZE_PX, SWATCH_SIZE_PX, item.color),
         Swatch::Hatched => {
-            canvas.fill(x, y, SWATCH_SIZE, SWATCH_SIZE, item.ink.with_opacity(55));
-            canvas.hatch(x, y, SWATCH_SIZE, SWATCH_SIZE, 6, item.ink);
+            canvas.fill(x, y, SWATCH_SIZE_PX, SWATCH_SIZE_PX, item.color.with_opacity(55));
+            canvas.hatch(x, y, SWATCH_SIZE_PX, SWATCH_SIZE_PX, 6, item.color);
         }
         Swatch::Bar => {
-            canvas.line((x, y + SWATCH_SIZE / 2), (x + SWATCH_SIZE, y + SWATCH_SIZE / 2), AXIS_LINE);
-            canvas.fill(x, y + SWATCH_SIZE / 2 - 1, SWATCH_SIZE, 3, item.ink);
+            canvas.line((x, y + SWATCH_SIZE_PX / 2), (x + SWATCH_SIZE_PX, y + SWATCH_SIZE_PX / 2), AXIS_LINE_COLOR);
+            canvas.fill(x, y + SWATCH_SIZE_PX / 2 - 1, SWATCH_SIZE_PX, 3, item.color);
         }
-        Swatch::Dot => canvas.dot((x + SWATCH_SIZE / 2, y + SWATCH_SIZE / 2), SWATCH_SIZE / 2 - 1, item.ink),
-        Swatch::Ring => canvas.ring((x + SWATCH_SIZE / 2, y + SWATCH_SIZE / 2), SWATCH_SIZE / 2 - 1, item.ink),
+        Swatch::Dot => canvas.dot((x + SWATCH_SIZE_PX / 2, y + SWATCH_SIZE_PX / 2), SWATCH_SIZE_PX / 2 - 1, item.color),
+        Swatch::Ring => {
+            canvas.ring((x + SWATCH_SIZE_PX / 2, y + SWATCH_SIZE_PX / 2), SWATCH_SIZE_PX / 2 - 1, item.color)
+        }
     }
 }

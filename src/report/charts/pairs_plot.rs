@@ -3,21 +3,22 @@
 pub use super::canvas::DrawError;
 use super::canvas::{Align, Canvas};
 use super::compare_plot::{draw_title, wrap_name};
-use super::legend::{self, Item, Swatch};
-use super::palette::{AXIS_LINE, BLUE, GRID, MUTED, PANEL_FILL, TEXT, VERMILLION};
+use super::legend::{self, LegendEntry, Swatch};
+use super::palette::{
+    AXIS_LINE_COLOR, BLUE, GRID_LINE_COLOR, MUTED_TEXT_COLOR, PANEL_BACKGROUND_COLOR, PRIMARY_TEXT_COLOR, VERMILLION,
+};
 use crate::prove::compare::{Comparison, Pair};
 use crate::report::comparison::compare_content::confidence_percent_text;
 use crate::report::figures::{counted, short_length};
-use crate::report::history::panels::{LABEL_SIZE, NOTE_FONT};
+use crate::report::history::panels::{LABEL_FONT_SIZE_PX, SMALL_FONT_SIZE_PX};
 
-// The width of the chart. All sizes and positions in this file are in pixels.
-const WIDTH: i32 = 1200;
-const TOP: i32 = 120;
-const BOTTOM: i32 = 50;
-const LINE_HEIGHT: i32 = 16;
-const NAME_WIDTH: i32 = 310;
-/// The left and right edges of the two panels.
-const PANELS: [(i32, i32); 2] = [(350, 720), (790, 1160)];
+const CHART_WIDTH_PX: i32 = 1200;
+const TOP_MARGIN_PX: i32 = 120;
+const BOTTOM_MARGIN_PX: i32 = 50;
+const LINE_HEIGHT_PX: i32 = 16;
+const VARIANT_NAME_WIDTH_PX: i32 = 310;
+/// The left and right edges of the chart's two panels, in pixels.
+const PANEL_X_RANGES_PX: [(i32, i32); 2] = [(350, 720), (790, 1160)];
 
 /// The chart as SVG.
 ///
@@ -38,42 +39,59 @@ pub fn png(found: &Comparison) -> Result<Vec<u8>, DrawError> {
 /// A panel that shows one metric for all pairs of variants.
 struct MetricPanel {
     title: &'static str,
-    edges: (i32, i32),
+    x_range: (i32, i32),
     interval: fn(&Pair) -> Option<(f64, f64)>,
 }
 
 fn draw_chart(comparison: &Comparison) -> Canvas {
     let name = |(row, rank): (&crate::prove::compare::Row, usize)| {
-        wrap_name(&format!("#{rank} {}", row.label), NAME_WIDTH, LABEL_SIZE)
+        wrap_name(&format!("#{rank} {}", row.label), VARIANT_NAME_WIDTH_PX, LABEL_FONT_SIZE_PX)
     };
     let names: Vec<Vec<String>> = comparison.rows.iter().zip(1..).skip(1).map(name).collect();
-    let row_height = (names.iter().map(Vec::len).max().unwrap_or(1) as i32 + 1) * LINE_HEIGHT + 6;
-    let mut canvas = Canvas::new(WIDTH, TOP + row_height * names.len() as i32 + BOTTOM);
+    let row_height = (names.iter().map(Vec::len).max().unwrap_or(1) as i32 + 1) * LINE_HEIGHT_PX + 6;
+    let mut canvas = Canvas::new(CHART_WIDTH_PX, TOP_MARGIN_PX + row_height * names.len() as i32 + BOTTOM_MARGIN_PX);
     let first = comparison.rows.first().map_or("", |row| row.label.as_str());
     let seeds = counted(comparison.seeds, "seed");
     draw_title(&mut canvas, &format!("{}: differences from {first} on the same {seeds}", comparison.scenario.name));
     let items = vec![
-        Item::new(
+        LegendEntry::new(
             Swatch::Bar,
             BLUE,
             format!("median difference, {} confidence interval", confidence_percent_text(comparison)),
         ),
-        Item::new(Swatch::Bar, VERMILLION, "the same, for a variant that fails on seeds where the first one passes"),
+        LegendEntry::new(
+            Swatch::Bar,
+            VERMILLION,
+            "the same, for a variant that fails on seeds where the first one passes",
+        ),
     ];
-    legend::draw(&mut canvas, 14, 50, WIDTH - 28, &[("", items)]);
+    legend::draw_legend(&mut canvas, 14, 50, CHART_WIDTH_PX - 28, &[("", items)]);
     for panel in [
-        MetricPanel { title: "difference in duration", edges: PANELS[0], interval: |pair| pair.seconds },
-        MetricPanel { title: "difference in time at risk", edges: PANELS[1], interval: |pair| pair.exposed_s },
+        MetricPanel { title: "difference in duration", x_range: PANEL_X_RANGES_PX[0], interval: |pair| pair.seconds },
+        MetricPanel {
+            title: "difference in time at risk",
+            x_range: PANEL_X_RANGES_PX[1],
+            interval: |pair| pair.exposed_s,
+        },
     ] {
         panel.draw(&mut canvas, &comparison.pairs, row_height);
     }
     for ((pair, lines), row) in comparison.pairs.iter().zip(&names).zip(0..) {
-        let mut at = (PANELS[0].0 - 14, TOP + row * row_height + (row_height - lines.len() as i32 * LINE_HEIGHT) / 2);
+        let mut at = (
+            PANEL_X_RANGES_PX[0].0 - 14,
+            TOP_MARGIN_PX + row * row_height + (row_height - lines.len() as i32 * LINE_HEIGHT_PX) / 2,
+        );
         for line in lines {
-            canvas.text(at, line, LABEL_SIZE, TEXT, Align::End);
-            at.1 += LINE_HEIGHT;
+            canvas.text(at, line, LABEL_FONT_SIZE_PX, PRIMARY_TEXT_COLOR, Align::End);
+            at.1 += LINE_HEIGHT_PX;
         }
-        canvas.text(at, &format!("worse on {} of {seeds}", pair.only.1), NOTE_FONT, MUTED, Align::End);
+        canvas.text(
+            at,
+            &format!("worse on {} of {seeds}", pair.only.1),
+            SMALL_FONT_SIZE_PX,
+            MUTED_TEXT_COLOR,
+            Align::End,
+        );
     }
     canvas
 }
@@ -89,24 +107,34 @@ impl MetricPanel {
 
     fn draw(&self, canvas: &mut Canvas, pairs: &[Pair], row_height: i32) {
         let ((left, right), range, bottom) =
-            (self.edges, self.axis_half_range_secs(pairs), TOP + row_height * pairs.len() as i32);
+            (self.x_range, self.axis_half_range_secs(pairs), TOP_MARGIN_PX + row_height * pairs.len() as i32);
         let x = |seconds: f64| left + ((seconds / range + 1.0) / 2.0 * f64::from(right - left)).round() as i32;
-        canvas.fill(left, TOP, right - left, bottom - TOP, PANEL_FILL);
+        canvas.fill(left, TOP_MARGIN_PX, right - left, bottom - TOP_MARGIN_PX, PANEL_BACKGROUND_COLOR);
         for share in [-1.0, -0.5, 0.0, 0.5, 1.0] {
             let at = x(range * share);
-            canvas.line((at, TOP), (at, bottom), if share == 0.0 { AXIS_LINE } else { GRID });
+            canvas.line(
+                (at, TOP_MARGIN_PX),
+                (at, bottom),
+                if share == 0.0 { AXIS_LINE_COLOR } else { GRID_LINE_COLOR },
+            );
             let tick = format!("{}{}", if share < 0.0 { "-" } else { "" }, short_length((range * share).abs()));
-            canvas.text((at, bottom + 16), &tick, NOTE_FONT, MUTED, Align::Middle);
+            canvas.text((at, bottom + 16), &tick, SMALL_FONT_SIZE_PX, MUTED_TEXT_COLOR, Align::Middle);
         }
-        canvas.bold_text((left, TOP - 16), self.title, LABEL_SIZE, TEXT, Align::Start);
+        canvas.bold_text((left, TOP_MARGIN_PX - 16), self.title, LABEL_FONT_SIZE_PX, PRIMARY_TEXT_COLOR, Align::Start);
         for (pair, row) in pairs.iter().zip(0..) {
-            let y = TOP + row * row_height + row_height / 2;
+            let y = TOP_MARGIN_PX + row * row_height + row_height / 2;
             match (self.interval)(pair) {
                 Some((low, high)) => {
                     let ink = if pair.only.1 > 0 { VERMILLION } else { BLUE };
                     canvas.fill(x(low), y - 3, (x(high) - x(low)).max(4), 6, ink);
                 }
-                None => canvas.text((x(0.0) + 8, y), "too few runs to compare", NOTE_FONT, MUTED, Align::Start),
+                None => canvas.text(
+                    (x(0.0) + 8, y),
+                    "too few runs to compare",
+                    SMALL_FONT_SIZE_PX,
+                    MUTED_TEXT_COLOR,
+                    Align::Start,
+                ),
             }
         }
     }

@@ -9,7 +9,7 @@ pub(crate) struct Rgba {
     pub(crate) opacity: u8,
 }
 
-const fn opaque(r: u8, g: u8, b: u8) -> Rgba {
+const fn opaque_rgb(r: u8, g: u8, b: u8) -> Rgba {
     Rgba { rgb: (r, g, b), opacity: 100 }
 }
 
@@ -20,28 +20,24 @@ impl Rgba {
     }
 }
 
-pub(crate) const ORANGE: Rgba = opaque(0xe6, 0x9f, 0x00);
-pub(crate) const SKY: Rgba = opaque(0x56, 0xb4, 0xe9);
-pub(crate) const GREEN: Rgba = opaque(0x00, 0x9e, 0x73);
-pub(crate) const YELLOW: Rgba = opaque(0xf0, 0xe4, 0x42);
-pub(crate) const BLUE: Rgba = opaque(0x00, 0x72, 0xb2);
-pub(crate) const VERMILLION: Rgba = opaque(0xd5, 0x5e, 0x00);
-pub(crate) const PURPLE: Rgba = opaque(0xcc, 0x79, 0xa7);
-/// The background of a chart.
-pub(crate) const WHITE: Rgba = opaque(0xff, 0xff, 0xff);
-/// Primary text.
-pub(crate) const TEXT: Rgba = opaque(0x22, 0x26, 0x2b);
-/// Secondary text.
-pub(crate) const MUTED: Rgba = opaque(0x5b, 0x63, 0x6e);
-/// Grid lines.
-pub(crate) const GRID: Rgba = opaque(0xe3, 0xe6, 0xea);
-/// Frames and axis lines.
-pub(crate) const AXIS_LINE: Rgba = opaque(0xa9, 0xb0, 0xb9);
-/// The background of a panel.
-pub(crate) const PANEL_FILL: Rgba = opaque(0xf7, 0xf8, 0xfa);
+pub(crate) const ORANGE: Rgba = opaque_rgb(0xe6, 0x9f, 0x00);
+pub(crate) const SKY_BLUE: Rgba = opaque_rgb(0x56, 0xb4, 0xe9);
+pub(crate) const GREEN: Rgba = opaque_rgb(0x00, 0x9e, 0x73);
+pub(crate) const YELLOW: Rgba = opaque_rgb(0xf0, 0xe4, 0x42);
+pub(crate) const BLUE: Rgba = opaque_rgb(0x00, 0x72, 0xb2);
+pub(crate) const VERMILLION: Rgba = opaque_rgb(0xd5, 0x5e, 0x00);
+pub(crate) const PURPLE: Rgba = opaque_rgb(0xcc, 0x79, 0xa7);
+/// The background colour of a chart.
+pub(crate) const WHITE: Rgba = opaque_rgb(0xff, 0xff, 0xff);
+pub(crate) const PRIMARY_TEXT_COLOR: Rgba = opaque_rgb(0x22, 0x26, 0x2b);
+pub(crate) const MUTED_TEXT_COLOR: Rgba = opaque_rgb(0x5b, 0x63, 0x6e);
+pub(crate) const GRID_LINE_COLOR: Rgba = opaque_rgb(0xe3, 0xe6, 0xea);
+/// The colour of panel frames and axis lines.
+pub(crate) const AXIS_LINE_COLOR: Rgba = opaque_rgb(0xa9, 0xb0, 0xb9);
+pub(crate) const PANEL_BACKGROUND_COLOR: Rgba = opaque_rgb(0xf7, 0xf8, 0xfa);
 
 /// All upgrade phases, in the order of the legend.
-pub(crate) const PHASES: [StepPhase; 12] = [
+pub(crate) const PHASES_IN_LEGEND_ORDER: [StepPhase; 12] = [
     StepPhase::Premarked,
     StepPhase::SurgeWait,
     StepPhase::Cordoned,
@@ -59,18 +55,18 @@ pub(crate) const PHASES: [StepPhase; 12] = [
 /// The colour of an upgrade phase: warm while a node drains, blue while it is replaced, green while it rejoins.
 pub(crate) const fn phase_color(phase: StepPhase) -> Rgba {
     match phase {
-        StepPhase::Premarked => opaque(0xbb, 0xbb, 0xbb),
-        StepPhase::SurgeWait => opaque(0xd8, 0xc3, 0x9a),
+        StepPhase::Premarked => opaque_rgb(0xbb, 0xbb, 0xbb),
+        StepPhase::SurgeWait => opaque_rgb(0xd8, 0xc3, 0x9a),
         StepPhase::Cordoned => YELLOW,
         StepPhase::Draining => ORANGE,
         StepPhase::Detaching => PURPLE,
         StepPhase::Transition => BLUE,
-        StepPhase::Booting => SKY,
+        StepPhase::Booting => SKY_BLUE,
         StepPhase::Joining => GREEN,
-        StepPhase::Gate => opaque(0x4b, 0x4b, 0x4b),
-        StepPhase::Soak => opaque(0xa6, 0xd9, 0xc8),
-        StepPhase::Rollback => opaque(0x88, 0x11, 0x44),
-        StepPhase::Rebalancing => opaque(0x99, 0x44, 0x00),
+        StepPhase::Gate => opaque_rgb(0x4b, 0x4b, 0x4b),
+        StepPhase::Soak => opaque_rgb(0xa6, 0xd9, 0xc8),
+        StepPhase::Rollback => opaque_rgb(0x88, 0x11, 0x44),
+        StepPhase::Rebalancing => opaque_rgb(0x99, 0x44, 0x00),
     }
 }
 
@@ -95,14 +91,14 @@ pub(crate) const fn loss_color(loss: Loss) -> Rgba {
     match loss {
         Loss::Refused => VERMILLION,
         Loss::Reset => PURPLE,
-        Loss::BlackHole => opaque(0x00, 0x00, 0x00),
+        Loss::BlackHole => opaque_rgb(0x00, 0x00, 0x00),
         Loss::NoEndpoint => BLUE,
         Loss::Overload => ORANGE,
-        Loss::StreamDropped => SKY,
-        // Green is not used here, because it signals success.
-        Loss::NoTarget => opaque(0x88, 0x11, 0x44),
-        Loss::ServerError => opaque(0x99, 0x44, 0x00),
-        Loss::Dns => opaque(0x66, 0x66, 0x66),
+        Loss::StreamDropped => SKY_BLUE,
+        // Request loss is never drawn in green, because green signals success.
+        Loss::NoTarget => opaque_rgb(0x88, 0x11, 0x44),
+        Loss::ServerError => opaque_rgb(0x99, 0x44, 0x00),
+        Loss::Dns => opaque_rgb(0x66, 0x66, 0x66),
     }
 }
 
@@ -113,7 +109,7 @@ pub(crate) fn version_shade(index: usize, count: usize) -> Rgba {
         let index = (index as u32).min(steps);
         (light - (light - dark) * index / steps) as u8
     };
-    opaque(share(0xe4, 0x9d), share(0xe8, 0xb2), share(0xed, 0xca))
+    opaque_rgb(share(0xe4, 0x9d), share(0xe8, 0xb2), share(0xed, 0xca))
 }
 
 #[cfg(test)]
@@ -122,8 +118,8 @@ mod tests {
 
     #[test]
     fn each_phase_and_loss_cause_has_a_unique_colour() {
-        for (index, &one) in PHASES.iter().enumerate() {
-            for &other in &PHASES[..index] {
+        for (index, &one) in PHASES_IN_LEGEND_ORDER.iter().enumerate() {
+            for &other in &PHASES_IN_LEGEND_ORDER[..index] {
                 assert_ne!(phase_color(one), phase_color(other), "{one:?} {other:?}");
             }
         }
@@ -135,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn newer_versions_are_darker() {
+    fn newer_kubernetes_versions_get_darker_colours() {
         let shades: Vec<u8> = (0..4).map(|index| version_shade(index, 4).rgb.0).collect();
         assert!(shades.windows(2).all(|pair| pair[0] > pair[1]), "{shades:?}");
     }

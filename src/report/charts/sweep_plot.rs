@@ -2,23 +2,24 @@
 
 pub use super::canvas::DrawError;
 use super::canvas::{Align, Canvas, truncate_to};
-use super::legend::{self, Item, Swatch};
-use super::palette::{AXIS_LINE, BLUE, GREEN, GRID, MUTED, ORANGE, PANEL_FILL, PURPLE, Rgba, SKY, TEXT, VERMILLION};
+use super::legend::{self, LegendEntry, Swatch};
+use super::palette::{
+    AXIS_LINE_COLOR, BLUE, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, PANEL_BACKGROUND_COLOR,
+    PRIMARY_TEXT_COLOR, PURPLE, Rgba, SKY_BLUE, VERMILLION,
+};
 use crate::prove::compare::Comparison;
 use crate::prove::report::{Method, Proof, Stage};
 use crate::prove::sweep::Sweep;
 use crate::report::figures::{about, counted, length};
-use crate::report::history::panels::{LABEL_SIZE, NOTE_FONT};
+use crate::report::history::panels::{LABEL_FONT_SIZE_PX, SMALL_FONT_SIZE_PX};
 use crate::statistics::binomial::clopper_pearson;
 
-/// The size of the chart, in pixels.
-const SIZE: (i32, i32) = (1200, 760);
+const CHART_SIZE_PX: (i32, i32) = (1200, 760);
 /// The left and right edge of the content, in pixels.
-const MARGIN: (i32, i32) = (28, 1172);
+const CONTENT_X_RANGE_PX: (i32, i32) = (28, 1172);
 /// Pointwise confidence level of the band around the share of runs without a loss.
-const CONFIDENCE: f64 = 0.95;
-/// The colours of the series, in order.
-const SERIES_COLORS: [Rgba; 6] = [BLUE, ORANGE, GREEN, VERMILLION, SKY, PURPLE];
+const BAND_CONFIDENCE_LEVEL: f64 = 0.95;
+const SERIES_COLORS: [Rgba; 6] = [BLUE, ORANGE, GREEN, VERMILLION, SKY_BLUE, PURPLE];
 
 /// Which dashes along a path belong to one series. Overlapping series are drawn as alternating dashes.
 #[derive(Clone, Copy)]
@@ -27,15 +28,15 @@ struct DashPattern {
     series_count: i32,
 }
 
-/// One series, which appears in every panel.
-struct Series<'a> {
+/// One data series, which is drawn in every panel of the chart.
+struct ChartSeries<'a> {
     name: String,
     sweep: &'a Sweep,
-    ink: Rgba,
+    color: Rgba,
     dash_pattern: DashPattern,
 }
 
-/// A chart of the distributions over seeds.
+/// A chart of how lost requests and upgrade duration are distributed over many seeds.
 pub struct Pictures(Canvas);
 
 impl Pictures {
@@ -55,7 +56,7 @@ impl Pictures {
             false => found.scenario.name.clone(),
         };
         // The legend has two rows of three entries.
-        let label = |rank: usize, label: &str| truncate_to(&format!("#{rank} {label}"), 260, NOTE_FONT, false);
+        let label = |rank: usize, label: &str| truncate_to(&format!("#{rank} {label}"), 260, SMALL_FONT_SIZE_PX, false);
         Pictures::from_sweeps(
             &name,
             found.rows.iter().zip(1..).map(|(row, rank)| (label(rank, &row.label), &row.sweep)),
@@ -63,12 +64,12 @@ impl Pictures {
     }
     fn from_sweeps<'a>(scenario: &str, sweeps: impl Iterator<Item = (String, &'a Sweep)>) -> Option<Pictures> {
         let some = sweeps.filter(|(_, sweep)| sweep.runs() > 0);
-        let mut lines: Vec<Series<'_>> = some
+        let mut lines: Vec<ChartSeries<'_>> = some
             .zip(SERIES_COLORS)
-            .map(|((name, sweep), ink)| Series {
+            .map(|((name, sweep), ink)| ChartSeries {
                 name,
                 sweep,
-                ink,
+                color: ink,
                 dash_pattern: DashPattern { series_index: 0, series_count: 1 },
             })
             .collect();
@@ -98,36 +99,41 @@ impl Pictures {
 /// A panel's edges in pixels, and the value at its right edge.
 #[derive(Clone, Copy)]
 struct PanelFrame {
-    x: (i32, i32),
-    y: (i32, i32),
-    most: f64,
+    x_range: (i32, i32),
+    y_range: (i32, i32),
+    x_max: f64,
 }
 
 impl PanelFrame {
     fn x_pixel(self, value: f64) -> i32 {
-        self.x.0 + (value / self.most * f64::from(self.x.1 - self.x.0)).round() as i32
+        self.x_range.0 + (value / self.x_max * f64::from(self.x_range.1 - self.x_range.0)).round() as i32
     }
     fn y_pixel(self, share: f64) -> i32 {
-        self.y.1 - (share * f64::from(self.y.1 - self.y.0)).round() as i32
+        self.y_range.1 - (share * f64::from(self.y_range.1 - self.y_range.0)).round() as i32
     }
 }
 
-fn draw_chart(scenario: &str, lines: &[Series<'_>]) -> Canvas {
-    let mut canvas = Canvas::new(SIZE.0, SIZE.1);
-    let title = truncate_to(&chart_title(scenario, lines), MARGIN.1 - MARGIN.0, 22, true);
-    canvas.bold_text((MARGIN.0, 30), &title, 22, TEXT, Align::Start);
-    let item = |line: &Series<'_>| {
-        Item::new(Swatch::Bar, line.ink, format!("{} ({})", line.name, counted(line.sweep.runs(), "run")))
+fn draw_chart(scenario: &str, lines: &[ChartSeries<'_>]) -> Canvas {
+    let mut canvas = Canvas::new(CHART_SIZE_PX.0, CHART_SIZE_PX.1);
+    let title = truncate_to(&chart_title(scenario, lines), CONTENT_X_RANGE_PX.1 - CONTENT_X_RANGE_PX.0, 22, true);
+    canvas.bold_text((CONTENT_X_RANGE_PX.0, 30), &title, 22, PRIMARY_TEXT_COLOR, Align::Start);
+    let item = |line: &ChartSeries<'_>| {
+        LegendEntry::new(Swatch::Bar, line.color, format!("{} ({})", line.name, counted(line.sweep.runs(), "run")))
     };
-    legend::draw(&mut canvas, MARGIN.0, 50, MARGIN.1, &[("", lines.iter().map(item).collect())]);
+    legend::draw_legend(
+        &mut canvas,
+        CONTENT_X_RANGE_PX.0,
+        50,
+        CONTENT_X_RANGE_PX.1,
+        &[("", lines.iter().map(item).collect())],
+    );
     draw_lost_requests(&mut canvas, lines);
     draw_durations(&mut canvas, lines);
     draw_survival_curve(&mut canvas, lines);
     canvas
 }
 
-/// The chart's title.
-fn chart_title(scenario: &str, lines: &[Series<'_>]) -> String {
+fn chart_title(scenario: &str, lines: &[ChartSeries<'_>]) -> String {
     match lines {
         [line] => {
             let (runs, losing) = (line.sweep.runs(), line.sweep.losing());
@@ -150,59 +156,74 @@ fn chart_title(scenario: &str, lines: &[Series<'_>]) -> String {
 }
 
 fn draw_axes(canvas: &mut Canvas, frame: PanelFrame, title: &str, ticks: &[(i32, String)]) {
-    canvas.fill(frame.x.0, frame.y.0, frame.x.1 - frame.x.0, frame.y.1 - frame.y.0, PANEL_FILL);
+    canvas.fill(
+        frame.x_range.0,
+        frame.y_range.0,
+        frame.x_range.1 - frame.x_range.0,
+        frame.y_range.1 - frame.y_range.0,
+        PANEL_BACKGROUND_COLOR,
+    );
     for percent in [0, 25, 50, 75, 100] {
         let y = frame.y_pixel(f64::from(percent) / 100.0);
-        canvas.line((frame.x.0, y), (frame.x.1, y), GRID);
-        canvas.text((frame.x.0 - 8, y), &format!("{percent}%"), NOTE_FONT, MUTED, Align::End);
+        canvas.line((frame.x_range.0, y), (frame.x_range.1, y), GRID_LINE_COLOR);
+        canvas.text((frame.x_range.0 - 8, y), &format!("{percent}%"), SMALL_FONT_SIZE_PX, MUTED_TEXT_COLOR, Align::End);
     }
     for (x, text) in ticks {
-        canvas.line((*x, frame.y.0), (*x, frame.y.1), GRID);
-        canvas.text((*x, frame.y.1 + 16), text, NOTE_FONT, MUTED, Align::Middle);
+        canvas.line((*x, frame.y_range.0), (*x, frame.y_range.1), GRID_LINE_COLOR);
+        canvas.text((*x, frame.y_range.1 + 16), text, SMALL_FONT_SIZE_PX, MUTED_TEXT_COLOR, Align::Middle);
     }
-    canvas.line((frame.x.0, frame.y.1), (frame.x.1, frame.y.1), AXIS_LINE);
-    canvas.bold_text((frame.x.0, frame.y.0 - 16), title, LABEL_SIZE, TEXT, Align::Start);
+    canvas.line((frame.x_range.0, frame.y_range.1), (frame.x_range.1, frame.y_range.1), AXIS_LINE_COLOR);
+    canvas.bold_text(
+        (frame.x_range.0, frame.y_range.0 - 16),
+        title,
+        LABEL_FONT_SIZE_PX,
+        PRIMARY_TEXT_COLOR,
+        Align::Start,
+    );
 }
 
 /// The path of a step function, extended to the right edge.
 fn step_path(frame: PanelFrame, start: f64, points: impl Iterator<Item = (i32, f64)>) -> Vec<(i32, i32)> {
-    let mut path = vec![(frame.x.0, frame.y_pixel(start))];
+    let mut path = vec![(frame.x_range.0, frame.y_pixel(start))];
     let mut level = start;
     for (x, share) in points {
         path.extend([(x, frame.y_pixel(level)), (x, frame.y_pixel(share))]);
         level = share;
     }
-    path.push((frame.x.1, frame.y_pixel(level)));
+    path.push((frame.x_range.1, frame.y_pixel(level)));
     path
 }
 
 /// Draws each series in full, and then its dashes, so that overlapping series all stay visible.
-fn draw_series<'a>(canvas: &mut Canvas, lines: &'a [Series<'a>], outline: impl Fn(&'a Series<'a>) -> Vec<(i32, i32)>) {
+fn draw_series<'a>(
+    canvas: &mut Canvas,
+    lines: &'a [ChartSeries<'a>],
+    outline: impl Fn(&'a ChartSeries<'a>) -> Vec<(i32, i32)>,
+) {
     let paths: Vec<Vec<(i32, i32)>> = lines.iter().map(outline).collect();
     for (line, outline) in lines.iter().zip(&paths) {
-        canvas.path(outline.clone(), line.ink, 2);
+        canvas.path(outline.clone(), line.color, 2);
     }
     for (line, outline) in lines.iter().zip(&paths).filter(|_| lines.len() > 1) {
         dash_segments_for_series(outline, line.dash_pattern)
             .into_iter()
-            .for_each(|dash| canvas.path(dash.to_vec(), line.ink, 2));
+            .for_each(|dash| canvas.path(dash.to_vec(), line.color, 2));
     }
 }
 
 /// The dashes of one series along a path. They depend on the position in the chart, so that the dashes of series with
 /// the same path interleave.
 fn dash_segments_for_series(path: &[(i32, i32)], pattern: DashPattern) -> Vec<[(i32, i32); 2]> {
-    /// The length of a dash, in pixels.
-    const DASH_LENGTH: i32 = 9;
+    const DASH_LENGTH_PX: i32 = 9;
     let mut dashes = Vec::new();
     for ends in path.windows(2) {
         let [(x, y), (to_x, to_y)] = [ends[0], ends[1]];
         let is_level = y == to_y;
         let (from, to) = if is_level { (x.min(to_x), x.max(to_x)) } else { (y.min(to_y), y.max(to_y)) };
-        let own = (from.div_euclid(DASH_LENGTH)..=to.div_euclid(DASH_LENGTH))
+        let own = (from.div_euclid(DASH_LENGTH_PX)..=to.div_euclid(DASH_LENGTH_PX))
             .filter(|part| part.rem_euclid(pattern.series_count) == pattern.series_index);
         dashes.extend(own.filter_map(|part| {
-            let (start, end) = ((part * DASH_LENGTH).max(from), ((part + 1) * DASH_LENGTH).min(to));
+            let (start, end) = ((part * DASH_LENGTH_PX).max(from), ((part + 1) * DASH_LENGTH_PX).min(to));
             let at = |along: i32| if is_level { (along, y) } else { (x, along) };
             (start < end).then(|| [at(start), at(end)])
         }));
@@ -210,25 +231,25 @@ fn dash_segments_for_series(path: &[(i32, i32)], pattern: DashPattern) -> Vec<[(
     dashes
 }
 
-/// The cumulative distribution: each value with the share of `all` runs that do not exceed it.
+/// The cumulative distribution: each value with the share of `total_runs` runs that do not exceed it.
 fn cumulative_shares<'a>(
     counts: impl Iterator<Item = (&'a u64, &'a u64)>,
-    all: u64,
+    total_runs: u64,
 ) -> impl Iterator<Item = (f64, f64)> {
     let mut so_far = 0_u64;
     counts.map(move |(value, count)| {
         so_far = so_far.saturating_add(*count);
-        (*value as f64, so_far as f64 / all.max(1) as f64)
+        (*value as f64, so_far as f64 / total_runs.max(1) as f64)
     })
 }
 
-/// The cumulative distribution of lost requests, on a logarithmic axis that starts at zero.
-fn draw_lost_requests(canvas: &mut Canvas, lines: &[Series<'_>]) {
+/// Draws the cumulative distribution of lost requests, on a logarithmic axis that starts at zero.
+fn draw_lost_requests(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
     let most = lines.iter().filter_map(|line| line.sweep.lost.keys().next_back()).max().copied().unwrap_or_default();
     let decades = (1..).find(|decades| most < 10_u64.saturating_pow(*decades)).unwrap_or(1);
-    // Zero is drawn at position 0, one at 1, ten at 2, and so on.
+    // Logarithmic scale that includes zero: 0 lost requests are drawn at position 0, 1 at position 1, 10 at position 2.
     let place = |lost: f64| if lost < 1.0 { 0.0 } else { 1.0 + libm::log10(lost) };
-    let frame = PanelFrame { x: (84, 580), y: (130, 370), most: f64::from(decades) + 1.0 };
+    let frame = PanelFrame { x_range: (84, 580), y_range: (130, 370), x_max: f64::from(decades) + 1.0 };
     let label = |power: u32| match power {
         0 => (frame.x_pixel(0.0), "none".to_owned()),
         power => (frame.x_pixel(f64::from(power)), crate::report::figures::count(10_u64.saturating_pow(power - 1))),
@@ -249,14 +270,15 @@ fn round_axis_end(seconds: f64) -> f64 {
 }
 
 fn time_ticks(frame: PanelFrame) -> Vec<(i32, String)> {
-    let tick = |part: i32| frame.most * f64::from(part) / 5.0;
+    let tick = |part: i32| frame.x_max * f64::from(part) / 5.0;
     (0..=5).map(|part| (frame.x_pixel(tick(part)), about(tick(part)))).collect()
 }
 
-/// The cumulative distribution of the upgrade's duration.
-fn draw_durations(canvas: &mut Canvas, lines: &[Series<'_>]) {
+/// Draws the cumulative distribution of the upgrade's duration.
+fn draw_durations(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
     let longest = lines.iter().filter_map(|line| line.sweep.seconds.keys().next_back()).max().copied();
-    let frame = PanelFrame { x: (676, 1172), y: (130, 370), most: round_axis_end(longest.unwrap_or(60) as f64) };
+    let frame =
+        PanelFrame { x_range: (676, 1172), y_range: (130, 370), x_max: round_axis_end(longest.unwrap_or(60) as f64) };
     draw_axes(canvas, frame, "share of upgrades completed within this time", &time_ticks(frame));
     draw_series(canvas, lines, |line| {
         let shares = cumulative_shares(line.sweep.seconds.iter(), line.sweep.runs());
@@ -264,18 +286,24 @@ fn draw_durations(canvas: &mut Canvas, lines: &[Series<'_>]) {
     });
 }
 
-/// The share of runs without a loss over time, with a confidence band if there is one series.
-fn draw_survival_curve(canvas: &mut Canvas, lines: &[Series<'_>]) {
+/// Draws the share of runs that have lost no request over time, with a confidence band if there is one series.
+fn draw_survival_curve(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
     let lasts =
         lines.iter().flat_map(|line| [line.sweep.seconds.keys().next_back(), line.sweep.first_lost.keys().next_back()]);
     let last = lasts.flatten().max().copied().unwrap_or(60);
-    let frame = PanelFrame { x: (84, 1172), y: (450, 690), most: round_axis_end(last as f64) };
+    let frame = PanelFrame { x_range: (84, 1172), y_range: (450, 690), x_max: round_axis_end(last as f64) };
     let title = match lines {
         [_] => "share of runs with no lost requests so far (shaded: pointwise 95% confidence interval)",
         _ => "share of runs with no lost requests so far",
     };
     draw_axes(canvas, frame, title, &time_ticks(frame));
-    canvas.text((frame.x.1, frame.y.1 + 36), "time since the start of the run", NOTE_FONT, MUTED, Align::End);
+    canvas.text(
+        (frame.x_range.1, frame.y_range.1 + 36),
+        "time since the start of the run",
+        SMALL_FONT_SIZE_PX,
+        MUTED_TEXT_COLOR,
+        Align::End,
+    );
     if let [line] = lines {
         draw_confidence_band(canvas, frame, line);
     }
@@ -285,14 +313,14 @@ fn draw_survival_curve(canvas: &mut Canvas, lines: &[Series<'_>]) {
     });
 }
 
-fn draw_confidence_band(canvas: &mut Canvas, frame: PanelFrame, line: &Series<'_>) {
-    let runs = line.sweep.runs();
-    let (mut left, mut lost) = (frame.x.0, 0_u64);
-    let ends = line.sweep.first_lost.iter().map(|(at, count)| (frame.x_pixel(*at as f64), *count));
-    for (right, count) in ends.chain([(frame.x.1, 0)]) {
-        let share = clopper_pearson(runs.saturating_sub(lost), runs, CONFIDENCE);
+fn draw_confidence_band(canvas: &mut Canvas, frame: PanelFrame, series: &ChartSeries<'_>) {
+    let runs = series.sweep.runs();
+    let (mut left, mut lost) = (frame.x_range.0, 0_u64);
+    let ends = series.sweep.first_lost.iter().map(|(at, count)| (frame.x_pixel(*at as f64), *count));
+    for (right, count) in ends.chain([(frame.x_range.1, 0)]) {
+        let share = clopper_pearson(runs.saturating_sub(lost), runs, BAND_CONFIDENCE_LEVEL);
         let (top, bottom) = (frame.y_pixel(share.high), frame.y_pixel(share.low));
-        canvas.fill(left, top, (right - left).max(0), (bottom - top).max(1), line.ink.with_opacity(18));
+        canvas.fill(left, top, (right - left).max(0), (bottom - top).max(1), series.color.with_opacity(18));
         (left, lost) = (right, lost.saturating_add(count));
     }
 }
@@ -314,7 +342,7 @@ mod tests {
 
     #[test]
     fn cumulative_distribution_ends_at_100_percent() {
-        let frame = PanelFrame { x: (0, 100), y: (10, 210), most: 100.0 };
+        let frame = PanelFrame { x_range: (0, 100), y_range: (10, 210), x_max: 100.0 };
         let shares = cumulative_shares([(&30, &25), (&60, &25)].into_iter(), 50);
         let outline = step_path(frame, 0.0, shares.map(|(at, share)| (frame.x_pixel(at), share)));
         assert!(outline.contains(&(30, 110)) && outline.ends_with(&[(60, 10), (100, 10)]), "{outline:?}");

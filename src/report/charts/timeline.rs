@@ -8,36 +8,37 @@ use std::cmp::Reverse;
 
 pub use super::canvas::DrawError;
 use super::canvas::{Align, Canvas, text_width, truncate_to};
-use super::legend::{self, Item, Swatch};
-use super::palette::{self, GREEN, GRID, MUTED, ORANGE, PANEL_FILL, TEXT, VERMILLION, WHITE};
-use crate::base::{ColdSort, Version};
+use super::legend::{self, LegendEntry, Swatch};
+use super::palette::{
+    self, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, PANEL_BACKGROUND_COLOR, PRIMARY_TEXT_COLOR, VERMILLION,
+    WHITE,
+};
+use crate::base::{DynSort, Version};
 use crate::observe::trace::Trace;
 use crate::report::figures::{clock, clock_with_hours, count, counted};
 use crate::report::finding::title;
 use crate::report::history::api_clients::{self, ClientSeries};
-use crate::report::history::lanes::{Lane, LaneKind, build_timeline_lanes};
-use crate::report::history::panels::{self, Axis, NOTE_FONT, PanelArea, RequestSeries};
-use crate::report::history::series::{self, LostRequestBatch, ReadyPods};
+use crate::report::history::lanes::{LaneKind, TimelineLane, build_timeline_lanes};
+use crate::report::history::panels::{self, PanelArea, RequestSeries, SMALL_FONT_SIZE_PX, TimeAxis};
+use crate::report::history::series::{self, LostRequestBatch, ReadyPodSeries};
 use crate::report::history::{fault_marks, rows};
-use crate::report::sections::bars::phase_with_meaning;
+use crate::report::sections::phase_timeline::phase_with_meaning;
 use crate::sim::Outcome;
 use crate::sim::outcome::{Requests, Verdict};
 use crate::world::messages::fact::{Fact, Loss};
 
-/// Size of the image, in pixels.
-const IMAGE_SIZE: (i32, i32) = (1200, 800);
+const IMAGE_SIZE_PX: (i32, i32) = (1200, 800);
 /// Left and right edge of the time axis, in pixels.
-const AXIS_EDGES: (i32, i32) = (212, 1172);
+const TIME_AXIS_X_RANGE_PX: (i32, i32) = (212, 1172);
 /// Left and right edge of the title and legend, in pixels.
-const MARGIN: (i32, i32) = (28, 1172);
+const CONTENT_X_RANGE_PX: (i32, i32) = (28, 1172);
 /// Top of the content below the title and verdict, in pixels.
-const TOP: i32 = 88;
-/// Space between two panels, in pixels.
-const GAP: i32 = 14;
+const CONTENT_TOP_PX: i32 = 88;
+const PANEL_GAP_PX: i32 = 14;
 /// The maximum number of workloads that get a panel. Only one workload does if the node lanes need the space.
-const WORKLOAD_PANELS: usize = 3;
+const MAX_WORKLOAD_PANELS: usize = 3;
 /// The maximum number of node pool panels. If there are more pools, the smallest share the last panel.
-const POOL_PANELS: usize = 3;
+const MAX_NODE_POOL_PANELS: usize = 3;
 
 /// Renders the timeline as SVG.
 ///
@@ -57,11 +58,11 @@ pub fn png(outcome: &Outcome, trace: &Trace) -> Result<Vec<u8>, DrawError> {
 
 /// The lanes and time series that the timeline shows.
 struct TimelineData {
-    lanes: Vec<Lane>,
+    lanes: Vec<TimelineLane>,
     versions: Vec<Version>,
-    apps: Vec<ReadyPods>,
+    apps: Vec<ReadyPodSeries>,
     losses: Vec<LostRequestBatch>,
-    exposed: Vec<(f64, f64)>,
+    at_risk_intervals: Vec<(f64, f64)>,
     clients: Vec<ClientSeries>,
 }
 
@@ -70,19 +71,19 @@ fn draw_timeline(outcome: &Outcome, trace: &Trace) -> Canvas {
     let axis = time_axis(&lanes, trace);
     let data = TimelineData {
         versions: all_versions(trace),
-        apps: series::ready_pods(trace, axis.from),
+        apps: series::ready_pods(trace, axis.start_secs),
         losses: series::lost_request_batches(trace),
-        exposed: series::at_risk_intervals(trace),
+        at_risk_intervals: series::at_risk_intervals(trace),
         clients: api_clients::client_series(trace),
         lanes,
     };
-    let mut canvas = Canvas::new(IMAGE_SIZE.0, IMAGE_SIZE.1);
+    let mut canvas = Canvas::new(IMAGE_SIZE_PX.0, IMAGE_SIZE_PX.1);
     draw_heading(&mut canvas, outcome, trace);
     let legend = legend_rows(outcome, trace, &data);
     // Measure the legend on a scratch canvas, so that it can be aligned with the bottom edge.
-    let height = legend::draw(&mut Canvas::new(0, 0), MARGIN.0, 0, MARGIN.1, &legend);
-    let bottom = IMAGE_SIZE.1 - 14 - height;
-    legend::draw(&mut canvas, MARGIN.0, bottom, MARGIN.1, &legend);
+    let height = legend::draw_legend(&mut Canvas::new(0, 0), CONTENT_X_RANGE_PX.0, 0, CONTENT_X_RANGE_PX.1, &legend);
+    let bottom = IMAGE_SIZE_PX.1 - 14 - height;
+    legend::draw_legend(&mut canvas, CONTENT_X_RANGE_PX.0, bottom, CONTENT_X_RANGE_PX.1, &legend);
     draw_panels(&mut canvas, &axis, bottom - 50, outcome, trace, &data);
     canvas
 }
@@ -90,17 +91,23 @@ fn draw_timeline(outcome: &Outcome, trace: &Trace) -> Canvas {
 /// Draws the title, the verdict, and the seed and hashes that identify the run.
 fn draw_heading(canvas: &mut Canvas, outcome: &Outcome, trace: &Trace) {
     let title = title(outcome, Some(trace));
-    let room = MARGIN.1 - MARGIN.0;
+    let room = CONTENT_X_RANGE_PX.1 - CONTENT_X_RANGE_PX.0;
     let size = [24, 22, 20, 18, 16].into_iter().find(|&size| text_width(&title, size, true) <= room).unwrap_or(16);
-    canvas.bold_text((MARGIN.0, 32), &truncate_to(&title, room, size, true), size, TEXT, Align::Start);
+    canvas.bold_text(
+        (CONTENT_X_RANGE_PX.0, 32),
+        &truncate_to(&title, room, size, true),
+        size,
+        PRIMARY_TEXT_COLOR,
+        Align::Start,
+    );
     let (word, ink) = match outcome.verdict {
         Verdict::Holds => ("HOLDS", GREEN),
         Verdict::Refuted => ("REFUTED", VERMILLION),
         Verdict::Undecided => ("UNDECIDED", palette::phase_color(crate::world::messages::fact::StepPhase::Gate)),
     };
-    let width = text_width(word, NOTE_FONT, true) + 16;
-    canvas.fill(MARGIN.0, 54, width, 18, ink);
-    canvas.bold_text((MARGIN.0 + width / 2, 63), word, NOTE_FONT, WHITE, Align::Middle);
+    let width = text_width(word, SMALL_FONT_SIZE_PX, true) + 16;
+    canvas.fill(CONTENT_X_RANGE_PX.0, 54, width, 18, ink);
+    canvas.bold_text((CONTENT_X_RANGE_PX.0 + width / 2, 63), word, SMALL_FONT_SIZE_PX, WHITE, Align::Middle);
     let hash: String = outcome.scenario.hash.chars().take(12).collect();
     let run = format!(
         "seed {}   scenario {hash}   model {}   {}   {}",
@@ -109,18 +116,29 @@ fn draw_heading(canvas: &mut Canvas, outcome: &Outcome, trace: &Trace) {
         counted(outcome.requests.sent, "request"),
         counted(outcome.pods.moves, "pod move")
     );
-    let x = MARGIN.0 + width + 12;
-    canvas.text((x, 63), &truncate_to(&run, MARGIN.1 - x, NOTE_FONT, false), NOTE_FONT, MUTED, Align::Start);
+    let x = CONTENT_X_RANGE_PX.0 + width + 12;
+    canvas.text(
+        (x, 63),
+        &truncate_to(&run, CONTENT_X_RANGE_PX.1 - x, SMALL_FONT_SIZE_PX, false),
+        SMALL_FONT_SIZE_PX,
+        MUTED_TEXT_COLOR,
+        Align::Start,
+    );
 }
 
 /// The time axis, from just before the first upgrade step to the end of the run.
-fn time_axis(lanes: &[Lane], trace: &Trace) -> Axis {
+fn time_axis(lanes: &[TimelineLane], trace: &Trace) -> TimeAxis {
     let to = trace.end.secs_f64();
     let starts = lanes.iter().flat_map(|lane| &lane.phases).map(|&((from, _), _)| from);
     let first = starts.fold(to, f64::min);
     let first = if first < to { first } else { 0.0 };
     let from = (first - (to - first) * 0.02).max(0.0);
-    Axis { left: AXIS_EDGES.0, right: AXIS_EDGES.1, from, to: to.max(from + 1.0) }
+    TimeAxis {
+        left: TIME_AXIS_X_RANGE_PX.0,
+        right: TIME_AXIS_X_RANGE_PX.1,
+        start_secs: from,
+        end_secs: to.max(from + 1.0),
+    }
 }
 
 /// All Kubernetes versions in the run, oldest first.
@@ -135,21 +153,28 @@ fn all_versions(trace: &Trace) -> Vec<Version> {
     all
 }
 
-/// Draws the panels from `TOP` down to `bottom`, and the time axis below them.
-fn draw_panels(canvas: &mut Canvas, axis: &Axis, bottom: i32, outcome: &Outcome, trace: &Trace, data: &TimelineData) {
-    let first = TOP + fault_marks::label_row_height(&outcome.faults_fired);
+/// Draws the panels from `CONTENT_TOP_PX` down to `bottom`, and the time axis below them.
+fn draw_panels(
+    canvas: &mut Canvas,
+    axis: &TimeAxis,
+    bottom: i32,
+    outcome: &Outcome,
+    trace: &Trace,
+    data: &TimelineData,
+) {
+    let first = CONTENT_TOP_PX + fault_marks::label_row_height(&outcome.faults_fired);
     let etcd = if outcome.etcd.is_some() { 54 } else { 0 };
     let losses = if data.losses.is_empty() { 56 } else { 84 };
-    let clients = data.clients.len() as i32 * panels::CLIENT_ROW;
+    let clients = data.clients.len() as i32 * panels::API_CLIENT_ROW_HEIGHT_PX;
     let app = |shown: usize| if shown > 2 { 44 } else { 52 };
     let note = |left_out: &str| if left_out.is_empty() { 0 } else { 16 };
     // The height left for the node lanes if these workloads get panels.
-    let room = |(shown, left_out): &(Vec<&ReadyPods>, String)| {
-        let apps = shown.len() as i32 * (app(shown.len()) + GAP) + note(left_out);
-        let gaps = if clients > 0 { 4 * GAP } else { 3 * GAP };
+    let room = |(shown, left_out): &(Vec<&ReadyPodSeries>, String)| {
+        let apps = shown.len() as i32 * (app(shown.len()) + PANEL_GAP_PX) + note(left_out);
+        let gaps = if clients > 0 { 4 * PANEL_GAP_PX } else { 3 * PANEL_GAP_PX };
         bottom - first - (etcd + 26 + clients + apps + losses + gaps)
     };
-    let mut apps = worst_workloads_and_note(&data.apps, &outcome.requests, WORKLOAD_PANELS);
+    let mut apps = worst_workloads_and_note(&data.apps, &outcome.requests, MAX_WORKLOAD_PANELS);
     if !lanes_fit(&data.lanes, room(&apps)) {
         apps = worst_workloads_and_note(&data.apps, &outcome.requests, 1);
     }
@@ -158,13 +183,13 @@ fn draw_panels(canvas: &mut Canvas, axis: &Axis, bottom: i32, outcome: &Outcome,
     let (app, note) = (app(shown.len()), note(&left_out));
     let rows = rows_height(&data.lanes, room);
     let spare = (room - rows).max(0);
-    // Height that the node rows do not need goes to the workload and request panels.
+    // Give the height that the node rows do not need to the workload and request panels.
     let app = app + spare / 2 / (shown.len() as i32).max(1);
     let losses = losses + spare - spare / 2;
     let mut top = first;
     let mut next = |height: i32| {
         let area = PanelArea { top, height };
-        top += height + if height > 0 { GAP } else { 0 };
+        top += height + if height > 0 { PANEL_GAP_PX } else { 0 };
         area
     };
     let lanes = next(rows);
@@ -184,62 +209,67 @@ fn draw_panels(canvas: &mut Canvas, axis: &Axis, bottom: i32, outcome: &Outcome,
         panels::draw_ready_pods(canvas, axis, area, app);
     }
     if !left_out.is_empty() {
-        canvas.text((axis.left, note.top + 4), &left_out, NOTE_FONT, MUTED, Align::Start);
+        canvas.text((axis.left, note.top + 4), &left_out, SMALL_FONT_SIZE_PX, MUTED_TEXT_COLOR, Align::Start);
     }
-    let asked = RequestSeries { rates: &series::request_rates(trace), marks: &data.losses, exposed: &data.exposed };
+    let asked = RequestSeries {
+        rates: &series::request_rates(trace),
+        lost_requests: &data.losses,
+        at_risk_intervals: &data.at_risk_intervals,
+    };
     panels::draw_requests(canvas, axis, losses, &asked);
-    fault_marks::draw(canvas, axis, all, &outcome.faults_fired);
+    fault_marks::draw_fault_markers(canvas, axis, all, &outcome.faults_fired);
 }
 
 /// Selects the workloads that get a panel, by most lost requests and then by lowest share of ready pods. Also returns a
 /// note on the other workloads.
 fn worst_workloads_and_note<'a>(
-    apps: &'a [ReadyPods],
+    apps: &'a [ReadyPodSeries],
     requests: &Requests,
     max_count: usize,
-) -> (Vec<&'a ReadyPods>, String) {
-    let mut sorted: Vec<&ReadyPods> = apps.iter().filter(|app| app.most > 0).collect();
-    let lost = |app: &ReadyPods| requests.by_app.get(&app.app).map_or(0, |share| share.lost);
-    sorted.cold_sort_by_key(|app| (Reverse(lost(app)), app.fewest * 10_000 / app.most.max(1), app.app.clone()));
+) -> (Vec<&'a ReadyPodSeries>, String) {
+    let mut sorted: Vec<&ReadyPodSeries> = apps.iter().filter(|app| app.max_ready > 0).collect();
+    let lost = |app: &ReadyPodSeries| requests.by_app.get(&app.app).map_or(0, |share| share.lost);
+    sorted.dyn_sort_by_key(|app| (Reverse(lost(app)), app.min_ready * 10_000 / app.max_ready.max(1), app.app.clone()));
     let left_out = sorted.split_off(sorted.len().min(max_count));
-    let words = match left_out.iter().min_by_key(|app| app.fewest * 10_000 / app.most.max(1)) {
+    let words = match left_out.iter().min_by_key(|app| app.min_ready * 10_000 / app.max_ready.max(1)) {
         None => String::new(),
         Some(app) => format!(
             "{} more {} not shown; lowest share of ready pods among them: {}%",
             left_out.len(),
             if left_out.len() == 1 { "workload" } else { "workloads" },
-            app.fewest * 100 / app.most.max(1)
+            app.min_ready * 100 / app.max_ready.max(1)
         ),
     };
     (sorted, words)
 }
 
 /// Draws the panel backgrounds, vertical grid lines at round times, and the time labels below them.
-fn draw_grid(canvas: &mut Canvas, axis: &Axis, whole_area: PanelArea, backgrounds: &[PanelArea]) {
+fn draw_grid(canvas: &mut Canvas, axis: &TimeAxis, whole_area: PanelArea, backgrounds: &[PanelArea]) {
     for ground in backgrounds.iter().filter(|ground| ground.height > 0) {
-        canvas.fill(axis.left, ground.top, axis.width(), ground.height, PANEL_FILL);
+        canvas.fill(axis.left, ground.top, axis.width(), ground.height, PANEL_BACKGROUND_COLOR);
     }
-    let step = tick_interval(axis.to - axis.from);
+    let step = tick_interval(axis.end_secs - axis.start_secs);
     let bottom = whole_area.top + whole_area.height;
     // Use one format for all ticks, including those before the 100th minute of a long run.
-    let hours = axis.to >= 6000.0;
-    let mut at = (axis.from / step).ceil() * step;
-    while at <= axis.to {
+    let hours = axis.end_secs >= 6000.0;
+    let mut at = (axis.start_secs / step).ceil() * step;
+    while at <= axis.end_secs {
         let x = axis.x_of_time(at);
-        canvas.line((x, whole_area.top - 4), (x, bottom + 4), GRID);
+        canvas.line((x, whole_area.top - 4), (x, bottom + 4), GRID_LINE_COLOR);
         let label = if hours { clock_with_hours(at) } else { clock(at) };
-        canvas.text((x, bottom + 14), &label, NOTE_FONT, MUTED, Align::Middle);
+        canvas.text((x, bottom + 14), &label, SMALL_FONT_SIZE_PX, MUTED_TEXT_COLOR, Align::Middle);
         at += step;
     }
     let unit = if hours { "hours:minutes:seconds" } else { "minutes:seconds" };
-    canvas.text((axis.left - 40, bottom + 14), unit, NOTE_FONT, MUTED, Align::End);
+    canvas.text((axis.left - 40, bottom + 14), unit, SMALL_FONT_SIZE_PX, MUTED_TEXT_COLOR, Align::End);
 }
 
 /// The smallest round interval, in seconds, that gives at most twelve ticks.
 fn tick_interval(seconds: f64) -> f64 {
-    const ROUND_INTERVALS: [u32; 16] = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 14_400, 43_200];
+    const TICK_INTERVAL_CHOICES_SECS: [u32; 16] =
+        [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 14_400, 43_200];
     let fits = |step: &f64| seconds / step <= 12.0;
-    ROUND_INTERVALS
+    TICK_INTERVAL_CHOICES_SECS
         .into_iter()
         .map(f64::from)
         .find(fits)
@@ -247,8 +277,8 @@ fn tick_interval(seconds: f64) -> f64 {
 }
 
 /// Groups the lanes by node pool, largest first, and merges the smallest pools if there are too many.
-fn group_by_pool(lanes: &[Lane]) -> Vec<(String, Vec<&Lane>)> {
-    let mut pools: Vec<(String, Vec<&Lane>)> = Vec::new();
+fn group_by_pool(lanes: &[TimelineLane]) -> Vec<(String, Vec<&TimelineLane>)> {
+    let mut pools: Vec<(String, Vec<&TimelineLane>)> = Vec::new();
     for lane in lanes {
         let LaneKind::Pool(name) = &lane.kind else { continue };
         match pools.iter_mut().find(|(other, _)| other == name) {
@@ -256,9 +286,9 @@ fn group_by_pool(lanes: &[Lane]) -> Vec<(String, Vec<&Lane>)> {
             None => pools.push((name.clone(), vec![lane])),
         }
     }
-    pools.cold_sort_by_key(|(_, members)| std::cmp::Reverse(members.len()));
-    if pools.len() > POOL_PANELS {
-        let rest = pools.split_off(POOL_PANELS - 1);
+    pools.dyn_sort_by_key(|(_, members)| std::cmp::Reverse(members.len()));
+    if pools.len() > MAX_NODE_POOL_PANELS {
+        let rest = pools.split_off(MAX_NODE_POOL_PANELS - 1);
         let name = format!("{} other node pools", rest.len());
         pools.push((name, rest.into_iter().flat_map(|(_, members)| members).collect()));
     }
@@ -266,38 +296,38 @@ fn group_by_pool(lanes: &[Lane]) -> Vec<(String, Vec<&Lane>)> {
 }
 
 /// The number of timeline rows that remain separate when the worker nodes are drawn as node pools.
-fn lane_count_outside_pools(lanes: &[Lane]) -> usize {
+fn lane_count_outside_pools(lanes: &[TimelineLane]) -> usize {
     let singles = lanes.iter().filter(|lane| !matches!(lane.kind, LaneKind::Pool(_))).count();
     if singles <= 9 { singles } else { 0 }
 }
 
-fn rows_height(lanes: &[Lane], available_height: i32) -> i32 {
+fn rows_height(lanes: &[TimelineLane], available_height: i32) -> i32 {
     let count = lanes.len() as i32;
     if lanes_fit(lanes, available_height) {
-        (available_height / count.max(1)).min(rows::MAX_HEIGHT) * count
+        (available_height / count.max(1)).min(rows::MAX_ROW_HEIGHT_PX) * count
     } else {
         available_height
     }
 }
 
-fn lanes_fit(lanes: &[Lane], available_height: i32) -> bool {
-    lanes.len() as i32 * rows::MIN_HEIGHT <= available_height
+fn lanes_fit(lanes: &[TimelineLane], available_height: i32) -> bool {
+    lanes.len() as i32 * rows::MIN_ROW_HEIGHT_PX <= available_height
 }
 
-fn draw_rows(canvas: &mut Canvas, axis: &Axis, area: PanelArea, data: &TimelineData) {
+fn draw_rows(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, data: &TimelineData) {
     let lanes = &data.lanes;
     if lanes_fit(lanes, area.height) {
         rows::draw_nodes(canvas, axis, area, lanes, &data.versions);
         return;
     }
     let singles = lane_count_outside_pools(lanes);
-    let height = singles as i32 * (rows::MIN_HEIGHT + 1);
+    let height = singles as i32 * (rows::MIN_ROW_HEIGHT_PX + 1);
     let above = PanelArea { top: area.top, height };
     rows::draw_nodes(canvas, axis, above, &lanes[..singles], &data.versions);
     let pools = group_by_pool(lanes);
     let gap = 12;
     // A node pool that is not upgraded has no phases to show, and needs only half the height.
-    let shares = |members: &[&Lane]| if members.iter().any(|lane| !lane.phases.is_empty()) { 2 } else { 1 };
+    let shares = |members: &[&TimelineLane]| if members.iter().any(|lane| !lane.phases.is_empty()) { 2 } else { 1 };
     let all: i32 = pools.iter().map(|(_, members)| shares(members)).sum();
     let each = (area.height - height - gap * pools.len() as i32) / all.max(1);
     let mut top = area.top + height + gap;
@@ -308,50 +338,50 @@ fn draw_rows(canvas: &mut Canvas, axis: &Axis, area: PanelArea, data: &TimelineD
     }
 }
 
-fn legend_rows(outcome: &Outcome, trace: &Trace, data: &TimelineData) -> Vec<(&'static str, Vec<Item>)> {
+fn legend_rows(outcome: &Outcome, trace: &Trace, data: &TimelineData) -> Vec<(&'static str, Vec<LegendEntry>)> {
     let phases = rows::phases_used(&data.lanes);
     let phases = phases
         .into_iter()
-        .map(|phase| Item::new(Swatch::Solid, palette::phase_color(phase), phase_with_meaning(phase.name())));
+        .map(|phase| LegendEntry::new(Swatch::Solid, palette::phase_color(phase), phase_with_meaning(phase.name())));
     let version = |version: &Version| {
-        Item::new(Swatch::Solid, rows::version_color(*version, &data.versions), version.to_string())
+        LegendEntry::new(Swatch::Solid, rows::version_color(*version, &data.versions), version.to_string())
     };
-    let mut state: Vec<Item> = data.versions.iter().take(6).map(version).collect();
+    let mut state: Vec<LegendEntry> = data.versions.iter().take(6).map(version).collect();
     if data.lanes.iter().any(|lane| !lane.unready.is_empty()) {
-        state.push(Item::new(Swatch::Bar, TEXT, "node not Ready"));
+        state.push(LegendEntry::new(Swatch::Bar, PRIMARY_TEXT_COLOR, "node not Ready"));
     }
     let api = series::api_health(trace);
-    if api.iter().any(|&(_, api)| api == series::ApiHealth::Some) {
-        state.push(Item::new(Swatch::Hatched, ORANGE, "some API requests fail"));
+    if api.iter().any(|&(_, api)| api == series::ApiHealth::Degraded) {
+        state.push(LegendEntry::new(Swatch::Hatched, ORANGE, "some API requests fail"));
     }
-    let no_api = api.iter().any(|&(_, api)| api == series::ApiHealth::None);
+    let no_api = api.iter().any(|&(_, api)| api == series::ApiHealth::Unavailable);
     let no_quorum = outcome.etcd.is_some() && series::etcd_tolerance(trace).iter().any(|&(_, margin)| margin < 0);
     let cut = |all: bool| {
         let mut steps = data.clients.iter().flat_map(|kind| &kind.steps);
-        steps.any(|(_, is)| is.served < is.all && (is.served == 0) == all)
+        steps.any(|(_, is)| is.served < is.total && (is.served == 0) == all)
     };
     if cut(false) {
-        state.push(Item::new(Swatch::Solid, ORANGE, "some components lost API access"));
+        state.push(LegendEntry::new(Swatch::Solid, ORANGE, "some components lost API access"));
     }
     if cut(true) {
-        state.push(Item::new(Swatch::Solid, VERMILLION, "a whole component lost API access"));
+        state.push(LegendEntry::new(Swatch::Solid, VERMILLION, "a whole component lost API access"));
     }
     if no_api {
-        state.push(Item::new(Swatch::Solid, VERMILLION, "API unavailable"));
+        state.push(LegendEntry::new(Swatch::Solid, VERMILLION, "API unavailable"));
     }
     if no_quorum {
-        state.push(Item::new(Swatch::Hatched, VERMILLION, "etcd without quorum"));
+        state.push(LegendEntry::new(Swatch::Hatched, VERMILLION, "etcd without quorum"));
     }
     let lost = |loss: Loss| -> u64 { data.losses.iter().filter(|mark| mark.loss == loss).map(|mark| mark.count).sum() };
-    let mut losses: Vec<Item> = Loss::ALL
+    let mut losses: Vec<LegendEntry> = Loss::ALL
         .into_iter()
         .filter(|&loss| lost(loss) > 0)
         .map(|loss| {
-            Item::new(Swatch::Solid, palette::loss_color(loss), format!("{} {}", loss.name(), count(lost(loss))))
+            LegendEntry::new(Swatch::Solid, palette::loss_color(loss), format!("{} {}", loss.name(), count(lost(loss))))
         })
         .collect();
-    if !data.exposed.is_empty() {
-        losses.push(Item::new(Swatch::Bar, VERMILLION, "at risk of dropping requests"));
+    if !data.at_risk_intervals.is_empty() {
+        losses.push(LegendEntry::new(Swatch::Bar, VERMILLION, "at risk of dropping requests"));
     }
     vec![("Phases", phases.collect()), ("State", state), ("Lost", losses)]
 }
@@ -382,7 +412,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_drawn_twice_gives_the_same_bytes() {
+    fn rendering_a_run_twice_gives_identical_bytes() {
         for (name, outcome, trace) in sample_runs() {
             assert_eq!(svg(&outcome, &trace), svg(&outcome, &trace), "{name}");
             assert!(png(&outcome, &trace).expect("it draws") == png(&outcome, &trace).expect("it draws"), "{name}");
@@ -390,20 +420,23 @@ mod tests {
     }
 
     #[test]
-    fn texts_neither_overlap_nor_leave_the_page() {
+    fn text_labels_neither_overlap_nor_extend_past_the_image() {
         for (name, outcome, trace) in sample_runs() {
             let canvas = draw_timeline(&outcome, &trace);
             let words: Vec<&TextLabel> = canvas
-                .marks
+                .shapes
                 .iter()
                 .filter_map(|mark| if let DrawPrimitive::Text(words) = mark { Some(words) } else { None })
                 .collect();
             for (index, one) in words.iter().enumerate() {
                 let (left, right) = one.edges();
-                assert!(left >= 0 && right <= IMAGE_SIZE.0 && one.y > 8 && one.y < IMAGE_SIZE.1 - 4, "{name}: {one:?}");
+                assert!(
+                    left >= 0 && right <= IMAGE_SIZE_PX.0 && one.y > 8 && one.y < IMAGE_SIZE_PX.1 - 4,
+                    "{name}: {one:?}"
+                );
                 for other in &words[..index] {
                     let (from, to) = other.edges();
-                    let apart = (one.y - other.y).abs() * 2 >= one.size.min(other.size);
+                    let apart = (one.y - other.y).abs() * 2 >= one.font_size.min(other.font_size);
                     assert!(apart || left >= to || from >= right, "{name}: {one:?} over {other:?}");
                 }
             }
@@ -413,14 +446,14 @@ mod tests {
     #[test]
     fn nothing_is_drawn_outside_the_page() {
         for (name, outcome, trace) in sample_runs() {
-            for mark in &draw_timeline(&outcome, &trace).marks {
-                let inside = |x: i32, y: i32| (0..=IMAGE_SIZE.0).contains(&x) && (0..=IMAGE_SIZE.1).contains(&y);
+            for mark in &draw_timeline(&outcome, &trace).shapes {
+                let inside = |x: i32, y: i32| (0..=IMAGE_SIZE_PX.0).contains(&x) && (0..=IMAGE_SIZE_PX.1).contains(&y);
                 let good = match mark {
                     DrawPrimitive::Fill { x, y, w, h, .. } => inside(*x, *y) && inside(x + w, y + h),
                     DrawPrimitive::Line { from, to, .. } => inside(from.0, from.1) && inside(to.0, to.1),
                     DrawPrimitive::Path { points, .. } => points.iter().all(|&(x, y)| inside(x, y)),
                     DrawPrimitive::Text(words) => inside(words.x, words.y),
-                    DrawPrimitive::Dot { at, .. } => inside(at.0, at.1),
+                    DrawPrimitive::Dot { center: at, .. } => inside(at.0, at.1),
                 };
                 assert!(good, "{name}: {mark:?}");
             }
@@ -440,7 +473,7 @@ mod tests {
     }
 
     #[test]
-    fn ticks_are_round_and_few() {
+    fn time_axis_has_at_most_twelve_ticks_at_round_intervals() {
         for seconds in [3.0, 61.0, 1900.0, 32_000.0, 1e6, 1e9] {
             assert!(seconds / tick_interval(seconds) <= 12.0, "{seconds}");
         }

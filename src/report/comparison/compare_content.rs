@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::winner::{signed_duration, usual_failure};
+use super::winner::{most_frequent_failure, signed_duration};
 use crate::prove::compare::{Comparison, FinalState, Pair, Row};
 use crate::prove::drawn::Ending;
 use crate::prove::risk::Chance;
@@ -11,31 +11,32 @@ use crate::report::sections::risk_text;
 use crate::sim::outcome::NodeCount;
 
 /// The cell text for a metric that a variant does not have.
-const MISSING_CELL: &str = "-";
+const MISSING_METRIC_CELL_TEXT: &str = "-";
 /// The cell text for a metric that a managed control plane hides.
-const NOT_OBSERVABLE: &str = "n/o";
+const NOT_OBSERVABLE_CELL_TEXT: &str = "n/o";
 
 /// The most flaws (avoidable harm from faults) that are listed for one variant.
-const FLAWS_LISTED: usize = 4;
+const MAX_FLAWS_LISTED_PER_VARIANT: usize = 4;
 
 /// The warning for a comparison whose verdict is undecided.
-pub(crate) const UNDECIDED_WARNING: &str = "the unsimulated input or assumed values below could change the ranking";
+pub(crate) const UNDECIDED_VERDICT_WARNING: &str =
+    "the unsimulated input or assumed values below could change the ranking";
 
 /// How a variant is marked in tables and charts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum VariantStatus {
     Winner,
-    /// Meets the objectives and completes on every seed.
+    /// The variant meets the objectives and completes the upgrade on every seed.
     Safe,
-    /// Is not refuted, but does not always hold or complete, or a scheduled fault did not fire.
+    /// No run of the variant failed, but some run was undecided or did not complete, or a scheduled fault did not fire.
     Inconclusive,
-    /// Violates an objective on some seed, or suffers avoidable harm under one fault.
+    /// The variant violates an objective on some seed, or suffers avoidable harm under one fault.
     Unsafe,
 }
 
 impl VariantStatus {
     /// The status of the variant at this index of the ranking.
-    pub(crate) fn of(comparison: &Comparison, index: usize) -> VariantStatus {
+    pub(crate) fn for_ranked_variant(comparison: &Comparison, index: usize) -> VariantStatus {
         let row = &comparison.rows[index];
         if index == 0 && comparison.winner.is_some() {
             VariantStatus::Winner
@@ -61,68 +62,68 @@ impl VariantStatus {
             VariantStatus::Unsafe => "unsafe",
             VariantStatus::Inconclusive if !row.faults_missed.is_empty() => "fault missed",
             VariantStatus::Inconclusive if row.skips_upgrade => "no upgrade",
-            VariantStatus::Inconclusive => usual_failure(row).map_or("undecided", Ending::name),
+            VariantStatus::Inconclusive => most_frequent_failure(row).map_or("undecided", Ending::name),
         }
     }
 }
 
 /// A table column: one metric for every variant.
-pub(crate) struct Column {
+pub(crate) struct MetricColumn {
     /// The heading in a terminal.
-    pub(crate) short: &'static str,
+    pub(crate) short_heading: &'static str,
     /// The heading in Markdown and HTML.
-    pub(crate) long: &'static str,
-    /// A definition that follows the heading, if it needs one.
-    pub(crate) meaning: Option<&'static str>,
+    pub(crate) long_heading: &'static str,
+    /// An explanation of the metric for the table's legend, if the heading needs one.
+    pub(crate) definition: Option<&'static str>,
     /// One cell for each row of the table.
     pub(crate) cells: Vec<String>,
 }
 
 /// A table with one row for each variant and one column for each metric.
-pub(crate) struct Table {
+pub(crate) struct MetricTable {
     pub(crate) title: &'static str,
     /// A sentence that applies to the whole table; may be empty.
     pub(crate) note: String,
     /// The index in the ranking of the variant in the first row.
-    pub(crate) first: usize,
-    pub(crate) columns: Vec<Column>,
+    pub(crate) first_row_index: usize,
+    pub(crate) columns: Vec<MetricColumn>,
 }
 
-/// Builds a column, or returns `None` if no variant has the metric.
+/// Builds a table column for one metric, or returns `None` if no variant has the metric.
 fn build_column<T>(
     items: &[T],
     [short, long, meaning]: [&'static str; 3],
     placeholder: &str,
     cell_text: impl Fn(&T) -> Option<String>,
-) -> Option<Column> {
+) -> Option<MetricColumn> {
     let cells: Vec<Option<String>> = items.iter().map(cell_text).collect();
-    cells.iter().any(Option::is_some).then(|| Column {
-        short,
-        long,
-        meaning: (!meaning.is_empty()).then_some(meaning),
+    cells.iter().any(Option::is_some).then(|| MetricColumn {
+        short_heading: short,
+        long_heading: long,
+        definition: (!meaning.is_empty()).then_some(meaning),
         cells: cells.into_iter().map(|cell_text| cell_text.unwrap_or_else(|| placeholder.to_owned())).collect(),
     })
 }
 
-fn build_table<const N: usize>(title: &'static str, note: &str, columns: [Option<Column>; N]) -> Table {
-    Table { title, note: note.to_owned(), first: 0, columns: columns.into_iter().flatten().collect() }
+fn build_table<const N: usize>(title: &'static str, note: &str, columns: [Option<MetricColumn>; N]) -> MetricTable {
+    MetricTable { title, note: note.to_owned(), first_row_index: 0, columns: columns.into_iter().flatten().collect() }
 }
 
 /// The median duration, or how the upgrade ends if it never completes.
 pub(crate) fn median_duration_text(row: &Row) -> String {
-    match usual_failure(row).filter(|_| row.completed == 0) {
+    match most_frequent_failure(row).filter(|_| row.completed == 0) {
         Some(ending) => ending.name().to_owned(),
         None => short_length(row.seconds.median),
     }
 }
 
-/// An amount that accrues over time, marked with `+` if some run never ended.
+/// Formats an amount that accrues over time. A trailing `+` marks a lower bound, because some run never ended.
 pub(crate) fn format_amount_or_lower_bound(row: &Row, amount: f64) -> String {
     format!("{amount:.2}{}", if row.endings.keys().all(|ending| ending.is_final()) { "" } else { "+" })
 }
 
 /// The table of the metrics that the ranking is based on.
-pub(crate) fn results_table(comparison: &Comparison) -> Table {
+pub(crate) fn results_table(comparison: &Comparison) -> MetricTable {
     let (rows, of_seeds) = (&comparison.rows, |some: u64| Some(format!("{some}/{}", comparison.seeds)));
     let failed = ["failed", "Failed", "counts the seeds that violate an objective"];
     let at_risk = ["at risk", "Time at risk", "is how long a request could have been lost"];
@@ -130,13 +131,19 @@ pub(crate) fn results_table(comparison: &Comparison) -> Table {
     let faults = ["faults", "Faults fired", "counts the faults that fired during the upgrade, over all seeds"];
     let has_faults = rows.iter().any(|row| row.faults_fired > 0 || !row.faults_missed.is_empty());
     let columns = [
-        build_column(rows, failed, MISSING_CELL, |row| of_seeds(row.refuted)),
-        build_column(rows, ["complete", "Completed", ""], MISSING_CELL, |row| of_seeds(row.completed)),
-        build_column(rows, faults, MISSING_CELL, |row| has_faults.then(|| count(row.faults_fired))),
-        build_column(rows, ["lost", "Requests lost", ""], MISSING_CELL, |row| Some(count(row.lost.median as u64))),
-        build_column(rows, at_risk, MISSING_CELL, |row| Some(short_length(row.exposed_s.median))),
-        build_column(rows, ["duration", "Duration", ""], MISSING_CELL, |row| Some(median_duration_text(row))),
-        build_column(rows, p95, MISSING_CELL, |row| (row.completed > 0).then(|| short_length(row.seconds.high))),
+        build_column(rows, failed, MISSING_METRIC_CELL_TEXT, |row| of_seeds(row.refuted)),
+        build_column(rows, ["complete", "Completed", ""], MISSING_METRIC_CELL_TEXT, |row| of_seeds(row.completed)),
+        build_column(rows, faults, MISSING_METRIC_CELL_TEXT, |row| has_faults.then(|| count(row.faults_fired))),
+        build_column(rows, ["lost", "Requests lost", ""], MISSING_METRIC_CELL_TEXT, |row| {
+            Some(count(row.lost.median as u64))
+        }),
+        build_column(rows, at_risk, MISSING_METRIC_CELL_TEXT, |row| Some(short_length(row.exposed_s.median))),
+        build_column(rows, ["duration", "Duration", ""], MISSING_METRIC_CELL_TEXT, |row| {
+            Some(median_duration_text(row))
+        }),
+        build_column(rows, p95, MISSING_METRIC_CELL_TEXT, |row| {
+            (row.completed > 0).then(|| short_length(row.seconds.high))
+        }),
     ];
     build_table(
         "Request loss and duration",
@@ -147,7 +154,7 @@ pub(crate) fn results_table(comparison: &Comparison) -> Table {
 
 /// The table of flaws and residual risks (avoidable and unavoidable harm from faults). It has no columns unless that
 /// harm was measured.
-pub(crate) fn risks_table(comparison: &Comparison) -> Table {
+pub(crate) fn risks_table(comparison: &Comparison) -> MetricTable {
     let rows = &comparison.rows;
     let odds =
         |chance: Option<Chance>| chance.map_or_else(|| "none".to_owned(), |it| risk_text::format_odds(it.chance));
@@ -155,26 +162,28 @@ pub(crate) fn risks_table(comparison: &Comparison) -> Table {
     let of_flaw = ["flaw chance", "Chance of a flaw", "is the chance of such harm per upgrade"];
     let residual = ["residual chance", "Chance of a residual risk", "is that of harm that no plan avoids"];
     let columns = [
-        build_column(rows, flaws, MISSING_CELL, |row| Some(count(row.risk.as_ref()?.flaws.len() as u64))),
-        build_column(rows, of_flaw, MISSING_CELL, |row| Some(odds(row.risk.as_ref()?.flaw_total))),
-        build_column(rows, residual, MISSING_CELL, |row| Some(odds(row.risk.as_ref()?.residual_total))),
+        build_column(rows, flaws, MISSING_METRIC_CELL_TEXT, |row| Some(count(row.risk.as_ref()?.flaws.len() as u64))),
+        build_column(rows, of_flaw, MISSING_METRIC_CELL_TEXT, |row| Some(odds(row.risk.as_ref()?.flaw_total))),
+        build_column(rows, residual, MISSING_METRIC_CELL_TEXT, |row| Some(odds(row.risk.as_ref()?.residual_total))),
     ];
     let note = comparison.failure_rate.map(|rate| format!("Chances assume that {}.", risk_text::describe_rate(rate)));
     build_table("With one fault", &note.unwrap_or_default(), columns)
 }
 
-/// Maintenance windows, extra capacity and its price.
-pub(crate) fn costs_table(comparison: &Comparison) -> Table {
+/// The comparison table of maintenance windows used, extra capacity and its price.
+pub(crate) fn costs_table(comparison: &Comparison) -> MetricTable {
     let rows = &comparison.rows;
     let windows = ["windows", "Windows", "is the number of maintenance windows needed at the 95th percentile"];
     let peak = ["peak nodes", "Peak extra nodes", "is the most nodes above the normal cluster size in any run"];
     let hours = ["node-hours", "Extra node-hours", "is the mean use above that size"];
     let cost = ["cost", "Cost", "is the price of those node-hours"];
     let columns = [
-        build_column(rows, windows, MISSING_CELL, |row| row.maintenance_windows.map(count)),
-        build_column(rows, peak, MISSING_CELL, |row| Some(count(row.peak_extra_nodes))),
-        build_column(rows, hours, MISSING_CELL, |row| Some(format_amount_or_lower_bound(row, row.extra_node_hours))),
-        build_column(rows, cost, MISSING_CELL, |row| {
+        build_column(rows, windows, MISSING_METRIC_CELL_TEXT, |row| row.maintenance_windows.map(count)),
+        build_column(rows, peak, MISSING_METRIC_CELL_TEXT, |row| Some(count(row.peak_extra_nodes))),
+        build_column(rows, hours, MISSING_METRIC_CELL_TEXT, |row| {
+            Some(format_amount_or_lower_bound(row, row.extra_node_hours))
+        }),
+        build_column(rows, cost, MISSING_METRIC_CELL_TEXT, |row| {
             row.extra_cost.map(|cost| format_amount_or_lower_bound(row, cost))
         }),
     ];
@@ -183,8 +192,8 @@ pub(crate) fn costs_table(comparison: &Comparison) -> Table {
     build_table("Capacity and cost", if never_ends { note } else { "" }, columns)
 }
 
-/// How close each variant came to an outage.
-pub(crate) fn safety_margins_table(comparison: &Comparison) -> Table {
+/// The comparison table that shows how close each variant came to an outage.
+pub(crate) fn safety_margins_table(comparison: &Comparison) -> MetricTable {
     let rows = &comparison.rows;
     let tolerance = [
         "tolerance",
@@ -200,21 +209,24 @@ pub(crate) fn safety_margins_table(comparison: &Comparison) -> Table {
         "is the time until a control-plane node runs the new version and cannot be rolled back",
     ];
     let columns = [
-        build_column(rows, tolerance, NOT_OBSERVABLE, |row| row.quorum_margin.map(|margin| format!("{margin:+}"))),
-        build_column(rows, gap, NOT_OBSERVABLE, |row| row.api_gap_s.map(short_length)),
-        build_column(rows, moves, MISSING_CELL, |row| Some(format!("{:.1}", row.moves_per_pod))),
-        build_column(rows, ready, MISSING_CELL, |row| {
+        build_column(rows, tolerance, NOT_OBSERVABLE_CELL_TEXT, |row| {
+            row.quorum_margin.map(|margin| format!("{margin:+}"))
+        }),
+        build_column(rows, gap, NOT_OBSERVABLE_CELL_TEXT, |row| row.api_gap_s.map(short_length)),
+        build_column(rows, moves, MISSING_METRIC_CELL_TEXT, |row| Some(format!("{:.1}", row.moves_per_pod))),
+        build_column(rows, ready, MISSING_METRIC_CELL_TEXT, |row| {
             row.min_ready.as_ref().map(|(_, share)| format!("{:.0}%", share * 100.0))
         }),
-        build_column(rows, no_return, MISSING_CELL, |row| row.no_return_s.map(short_length)),
+        build_column(rows, no_return, MISSING_METRIC_CELL_TEXT, |row| row.no_return_s.map(short_length)),
     ];
-    let is_hidden = columns.iter().flatten().flat_map(|column| &column.cells).any(|cell| cell == NOT_OBSERVABLE);
+    let is_hidden =
+        columns.iter().flatten().flat_map(|column| &column.cells).any(|cell| cell == NOT_OBSERVABLE_CELL_TEXT);
     let note = "\"n/o\" means not observable, because the control plane is managed.";
     build_table("Safety margins", if is_hidden { note } else { "" }, columns)
 }
 
 /// The table that compares every other variant with the top-ranked variant on the same seeds.
-pub(crate) fn same_seed_comparison_table(comparison: &Comparison) -> Table {
+pub(crate) fn same_seed_comparison_table(comparison: &Comparison) -> MetricTable {
     let pairs = &comparison.pairs;
     let range = |interval: Option<(f64, f64)>| {
         interval.map(|(low, high)| format!("{}..{}", signed_duration(low), signed_duration(high)))
@@ -223,17 +235,17 @@ pub(crate) fn same_seed_comparison_table(comparison: &Comparison) -> Table {
     let better = ["better", "Better", "counts the reverse"];
     let p = ["p", "p", "is the p-value of that difference (exact McNemar test, Holm-corrected over all pairs)"];
     let columns = [
-        build_column(pairs, worse, MISSING_CELL, |pair: &Pair| Some(count(pair.only.1))),
-        build_column(pairs, better, MISSING_CELL, |pair| Some(count(pair.only.0))),
-        build_column(pairs, p, MISSING_CELL, |pair| Some(format!("{:.3}", pair.p))),
-        build_column(pairs, ["at risk", "Time at risk", ""], MISSING_CELL, |pair| range(pair.exposed_s)),
-        build_column(pairs, ["duration", "Duration", ""], MISSING_CELL, |pair| range(pair.seconds)),
+        build_column(pairs, worse, MISSING_METRIC_CELL_TEXT, |pair: &Pair| Some(count(pair.only.1))),
+        build_column(pairs, better, MISSING_METRIC_CELL_TEXT, |pair| Some(count(pair.only.0))),
+        build_column(pairs, p, MISSING_METRIC_CELL_TEXT, |pair| Some(format!("{:.3}", pair.p))),
+        build_column(pairs, ["at risk", "Time at risk", ""], MISSING_METRIC_CELL_TEXT, |pair| range(pair.exposed_s)),
+        build_column(pairs, ["duration", "Duration", ""], MISSING_METRIC_CELL_TEXT, |pair| range(pair.seconds)),
     ];
     let note = format!(
         "Times are median differences from the first variant, each with its own {} confidence interval.",
         confidence_percent_text(comparison)
     );
-    Table { first: 1, ..build_table("On the same seeds", &note, columns) }
+    MetricTable { first_row_index: 1, ..build_table("On the same seeds", &note, columns) }
 }
 
 /// The confidence level as a percentage.
@@ -241,27 +253,29 @@ pub(crate) fn confidence_percent_text(comparison: &Comparison) -> String {
     format!("{}%", (comparison.confidence * 1e6).round() / 1e4)
 }
 
-impl Table {
+impl MetricTable {
     /// The table's note and the definitions of its columns. `heading` gives the name to use for each column.
-    pub(crate) fn legend(&self, heading: fn(&Column) -> &'static str) -> String {
-        let definitions = self.columns.iter().filter_map(|it| Some(format!("\"{}\" {}.", heading(it), it.meaning?)));
+    pub(crate) fn legend(&self, heading: fn(&MetricColumn) -> &'static str) -> String {
+        let definitions = self.columns.iter().filter_map(|it| Some(format!("\"{}\" {}.", heading(it), it.definition?)));
         definitions.chain([self.note.clone()]).collect::<Vec<_>>().join(" ").trim_end().to_owned()
     }
 
     /// Appends the columns of another table that has the same rows.
-    pub(crate) fn with_columns_of(mut self, other: Table) -> Table {
+    pub(crate) fn with_columns_of(mut self, other: MetricTable) -> MetricTable {
         self.columns.extend(other.columns);
-        Table { note: format!("{} {}", self.note, other.note), ..self }
+        MetricTable { note: format!("{} {}", self.note, other.note), ..self }
     }
 
     /// The index in the ranking and the cells of each row.
     pub(crate) fn rows(&self) -> impl Iterator<Item = (usize, Vec<&str>)> {
         let rows = 0..self.columns.first().map_or(0, |column| column.cells.len());
-        rows.map(|row| (self.first + row, self.columns.iter().map(|column| column.cells[row].as_str()).collect()))
+        rows.map(|row| {
+            (self.first_row_index + row, self.columns.iter().map(|column| column.cells[row].as_str()).collect())
+        })
     }
 }
 
-/// How the variants were simulated and ranked.
+/// Describes how the variants were simulated and ranked.
 pub(crate) fn ranking_method_text(comparison: &Comparison) -> String {
     format!(
         "Each variant was simulated with the same {} and model version {}. Variants are ranked by objectives met, \
@@ -272,7 +286,7 @@ pub(crate) fn ranking_method_text(comparison: &Comparison) -> String {
     )
 }
 
-/// The overrides, shared infrastructure and warnings, each with a label.
+/// Labelled report lines for a comparison's overridden settings, shared infrastructure and warnings.
 pub(crate) fn labeled_assumptions(comparison: &Comparison) -> Vec<(&'static str, String)> {
     let mut warned: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for row in &comparison.rows {
@@ -295,16 +309,16 @@ pub(crate) fn variant_detail_lines(row: &Row, seeds: u64) -> Vec<String> {
         lines.push(format!("fault missed on {missed} of {}: {fault}", counted(seeds, "seed")));
     }
     let flaws = row.risk.as_ref().map_or(&[][..], |risk| &risk.flaws);
-    for flaw in flaws.iter().take(FLAWS_LISTED) {
-        let exposure = risk_text::vulnerable_window_text(flaw).map(|exposure| format!(": window {exposure}"));
+    for flaw in flaws.iter().take(MAX_FLAWS_LISTED_PER_VARIANT) {
+        let exposure = risk_text::vulnerable_time_window_text(flaw).map(|exposure| format!(": window {exposure}"));
         lines.push(format!("flaw: {}{}", flaw.title, exposure.unwrap_or_default()));
     }
-    if let more @ 1.. = flaws.len().saturating_sub(FLAWS_LISTED) {
+    if let more @ 1.. = flaws.len().saturating_sub(MAX_FLAWS_LISTED_PER_VARIANT) {
         lines.push(format!("and {} in the JSON result", counted(more as u64, "more flaw")));
     }
     if let Some(state) = &row.final_state {
         lines.push(final_state_text(state, row.mechanism.iter().any(|line| mentions_upgrade_blocker(line, state))));
-        lines.extend(state.nodes.iter().map(|nodes| format!("  {}", node_count_text(nodes))));
+        lines.extend(state.nodes.iter().map(|nodes| format!("  {}", describe_node_group_state(nodes))));
     }
     lines
 }
@@ -323,7 +337,7 @@ fn final_state_text(state: &FinalState, is_explained: bool) -> String {
     format!("final state of seed {}: {ending} after {after}{rollback}{}", state.seed, blocker.unwrap_or_default())
 }
 
-fn node_count_text(nodes: &NodeCount) -> String {
+fn describe_node_group_state(nodes: &NodeCount) -> String {
     let cordoned = if nodes.cordoned > 0 { format!(", {} cordoned", nodes.cordoned) } else { String::new() };
     let group = nodes.pool.as_deref().unwrap_or("control plane");
     format!("{group}: {} on {} ({} Ready{cordoned})", counted(nodes.nodes, "node"), nodes.version, nodes.ready)

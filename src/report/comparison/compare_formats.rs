@@ -4,7 +4,7 @@ use super::{compare_html, compare_markdown};
 use crate::prove::compare::Comparison;
 use crate::prove::drawn::{Drawn, to_seconds};
 use crate::report::charts::canvas::DrawError;
-use crate::report::formats::table::{Cell, csv_text};
+use crate::report::formats::table::{CsvCell, csv_text};
 
 /// A report format for comparisons.
 #[derive(Debug)]
@@ -26,13 +26,13 @@ pub static CATALOG: &[ComparisonFormat] = &[
         name: "html",
         file: "report.html",
         about: "Report of a comparison with its charts, as one offline file",
-        render: compare_html::render,
+        render: compare_html::render_comparison_html,
     },
     ComparisonFormat {
         name: "markdown",
         file: "summary.md",
         about: "Report of a comparison for a design document or a pull request",
-        render: |found| Ok(compare_markdown::render(found)),
+        render: |found| Ok(compare_markdown::render_comparison_markdown(found)),
     },
     ComparisonFormat {
         name: "csv-seeds",
@@ -72,26 +72,26 @@ fn seeds_csv(comparison: &Comparison) -> String {
     csv_text(head, runs).unwrap_or_default()
 }
 
-fn csv_row(variant: &str, seed: u64, run: &Drawn) -> [Cell; 14] {
+fn csv_row(variant: &str, seed: u64, run: &Drawn) -> [CsvCell; 14] {
     let verdict = match (run.holds, run.refuted) {
         (true, _) => "holds",
         (false, true) => "refuted",
         (false, false) => "undecided",
     };
     [
-        Cell::text(variant),
-        Cell::count(seed),
-        Cell::text(verdict),
-        Cell::text(&run.violated.join(" ")),
-        Cell::text(run.ending.name()),
-        Cell::seconds(run.duration.map(to_seconds)),
-        Cell::count(run.lost),
-        Cell::seconds(Some(to_seconds(run.exposed))),
-        Cell::count(run.fired.len() as u64),
-        run.windows.map_or_else(|| Cell::text(""), Cell::count),
-        Cell::count(run.peak_extra_nodes),
-        Cell::seconds(Some(run.extra_node_hours())),
-        Cell::seconds(run.extra_cost()),
-        Cell::text(&run.digest),
+        CsvCell::text(variant),
+        CsvCell::count(seed),
+        CsvCell::text(verdict),
+        CsvCell::text(&run.violated.join(" ")),
+        CsvCell::text(run.ending.name()),
+        CsvCell::seconds(run.duration.map(to_seconds)),
+        CsvCell::count(run.lost),
+        CsvCell::seconds(Some(to_seconds(run.exposed))),
+        CsvCell::count(run.fired.len() as u64),
+        run.windows.map_or_else(|| CsvCell::text(""), CsvCell::count),
+        CsvCell::count(run.peak_extra_nodes),
+        CsvCell::seconds(Some(run.extra_node_hours())),
+        CsvCell::seconds(run.extra_cost()),
+        CsvCell::text(&run.digest),
     ]
 }

@@ -1,6 +1,6 @@
 //! A comparison as one HTML file, without scripts or external resources.
 
-use super::compare_content::{self as content, Table, VariantStatus};
+use super::compare_content::{self as content, MetricTable, VariantStatus};
 use super::winner;
 use crate::prove::compare::Comparison;
 use crate::report::charts::canvas::DrawError;
@@ -12,9 +12,9 @@ use crate::report::sections::caveats;
 use crate::report::terminal::command;
 use crate::sim::outcome::Verdict;
 
-const STYLE: &str = include_str!("compare_html.css");
+const REPORT_CSS: &str = include_str!("compare_html.css");
 
-pub(crate) fn render(comparison: &Comparison) -> Result<String, DrawError> {
+pub(crate) fn render_comparison_html(comparison: &Comparison) -> Result<String, DrawError> {
     let (name, variants) = (escape_html(&comparison.scenario.name), comparison.rows.len());
     let chart =
         figure_html(&compare_plot::chart_without_title(comparison).svg()?, "Cost against duration of each variant");
@@ -57,11 +57,11 @@ pub(crate) fn render(comparison: &Comparison) -> Result<String, DrawError> {
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
          <meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; style-src 'unsafe-inline'\">\n\
-         <title>{name}: {headline}</title>\n<style>\n{STYLE}</style>\n</head>\n<body>\n\
+         <title>{name}: {headline}</title>\n<style>\n{REPORT_CSS}</style>\n</head>\n<body>\n\
          <header><p class=\"eyebrow\">Upgrade comparison · {variants} variants · {seeds} each</p>\
          <h1>{name}</h1><p class=\"about\">{about}</p></header>\n<main>\n{body}</main>\n\
          <footer>Simulated by rollproof {program}, model version {model}. Digest {digest}.</footer>\n</body>\n</html>\n",
-        headline = escape_html(&winner::headline(comparison)),
+        headline = escape_html(&winner::comparison_headline(comparison)),
         seeds = counted(comparison.seeds, "seed"),
         about = escape_html(&comparison.about),
         body = body.concat(),
@@ -96,24 +96,25 @@ const fn css_class(status: VariantStatus) -> &'static str {
 }
 
 fn status_badge_html(comparison: &Comparison, variant_index: usize) -> String {
-    let status = VariantStatus::of(comparison, variant_index);
+    let status = VariantStatus::for_ranked_variant(comparison, variant_index);
     format!("<span class=\"badge {}\">{}</span>", css_class(status), status.describe(&comparison.rows[variant_index]))
 }
 
 fn recommendation_html(comparison: &Comparison) -> String {
     let mut cautions = winner::ranking_warnings(comparison);
     if comparison.verdict() == Verdict::Undecided {
-        cautions.insert(0, format!("Undecided: {}.", content::UNDECIDED_WARNING));
+        cautions.insert(0, format!("Undecided: {}.", content::UNDECIDED_VERDICT_WARNING));
     }
-    let mut headline = winner::headline(comparison);
+    let mut headline = winner::comparison_headline(comparison);
     let mut figures = String::new();
     if let Some(row) = comparison.rows.first().filter(|_| comparison.winner.is_some()) {
         headline = format!("Use {}", row.label);
         let table = content::results_table(comparison).with_columns_of(content::costs_table(comparison));
         // The recommendation's text already gives the ranking criteria, so its summary tiles show only duration and
         // cost.
-        let start = table.columns.iter().position(|column| column.short == "duration").unwrap_or_default();
-        let tile = |it: &content::Column| format!("<div><dt>{}</dt><dd>{}</dd></div>", it.long, it.cells[0]);
+        let start = table.columns.iter().position(|column| column.short_heading == "duration").unwrap_or_default();
+        let tile =
+            |it: &content::MetricColumn| format!("<div><dt>{}</dt><dd>{}</dd></div>", it.long_heading, it.cells[0]);
         figures = format!("<dl class=\"figures\">{}</dl>", table.columns[start..].iter().map(tile).collect::<String>());
     }
     format!(
@@ -126,13 +127,14 @@ fn recommendation_html(comparison: &Comparison) -> String {
     )
 }
 
-fn table_html(comparison: &Comparison, table: &Table) -> String {
-    let headings: String = table.columns.iter().map(|it| format!("<th scope=\"col\">{}</th>", it.long)).collect();
+fn table_html(comparison: &Comparison, table: &MetricTable) -> String {
+    let headings: String =
+        table.columns.iter().map(|it| format!("<th scope=\"col\">{}</th>", it.long_heading)).collect();
     let line = |(index, cells): (usize, Vec<&str>)| {
         format!(
             "<tr class=\"{}\"><td class=\"rank\">{rank}</td><th scope=\"row\"><a href=\"#variant-{rank}\">{}</a></th>\
              <td class=\"status\">{}</td>{}</tr>\n",
-            css_class(VariantStatus::of(comparison, index)),
+            css_class(VariantStatus::for_ranked_variant(comparison, index)),
             escape_html(&comparison.rows[index].label),
             status_badge_html(comparison, index),
             cells.iter().map(|cell| format!("<td>{}</td>", escape_html(cell))).collect::<String>(),
@@ -144,7 +146,7 @@ fn table_html(comparison: &Comparison, table: &Table) -> String {
          <th scope=\"col\" class=\"left\">Variant</th><th scope=\"col\" class=\"left\">Result</th>{headings}</tr></thead>\n\
          <tbody>\n{}</tbody></table></div>\n<p class=\"note\">{}</p>",
         table.rows().map(line).collect::<String>(),
-        escape_html(&table.legend(|column| column.long))
+        escape_html(&table.legend(|column| column.long_heading))
     )
 }
 

@@ -1,6 +1,6 @@
 //! A comparison in GitHub's Markdown. The charts are links to the files beside it.
 
-use super::compare_content::{self as content, Table, VariantStatus};
+use super::compare_content::{self as content, MetricTable, VariantStatus};
 use super::winner;
 use crate::prove::compare::Comparison;
 use crate::report::charts::heat_map::HeatMap;
@@ -9,11 +9,14 @@ use crate::report::sections::caveats;
 use crate::report::terminal::command;
 use crate::sim::outcome::Verdict;
 
-pub(crate) fn render(comparison: &Comparison) -> String {
-    let mut blocks =
-        vec![format!("# {}: {}", escape_md(&comparison.scenario.name), escape_md(&winner::headline(comparison)))];
+pub(crate) fn render_comparison_markdown(comparison: &Comparison) -> String {
+    let mut blocks = vec![format!(
+        "# {}: {}",
+        escape_md(&comparison.scenario.name),
+        escape_md(&winner::comparison_headline(comparison))
+    )];
     if comparison.verdict() == Verdict::Undecided {
-        blocks.push(format!("**Undecided:** {}.", content::UNDECIDED_WARNING));
+        blocks.push(format!("**Undecided:** {}.", content::UNDECIDED_VERDICT_WARNING));
     }
     blocks.extend([
         "## Recommendation".to_owned(),
@@ -73,17 +76,17 @@ fn bullet_list(items: impl Iterator<Item = String>) -> String {
     items.map(|item| format!("- {item}\n")).collect()
 }
 
-fn markdown_table(comparison: &Comparison, title: &str, table: &Table) -> String {
-    let headings: String = table.columns.iter().map(|column| format!(" {} |", column.long)).collect();
+fn markdown_table(comparison: &Comparison, title: &str, table: &MetricTable) -> String {
+    let headings: String = table.columns.iter().map(|column| format!(" {} |", column.long_heading)).collect();
     let line = |(index, cells): (usize, Vec<&str>)| {
         let row = &comparison.rows[index];
-        let status = VariantStatus::of(comparison, index).describe(row);
+        let status = VariantStatus::for_ranked_variant(comparison, index).describe(row);
         format!("| {} | {} | {status} | {} |\n", index + 1, escape_md(&row.label), cells.join(" | "))
     };
     format!(
         "## {title}\n\n| # | Variant | Result |{headings}\n|--:|---|---|{}\n{}\n{}",
         "--:|".repeat(table.columns.len()),
         table.rows().map(line).collect::<String>(),
-        escape_md(&table.legend(|column| column.long))
+        escape_md(&table.legend(|column| column.long_heading))
     )
 }

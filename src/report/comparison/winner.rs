@@ -7,13 +7,13 @@ use crate::prove::risk::Chance;
 use crate::report::figures::{count, counted, listed, short_length};
 use crate::report::sections::risk_text;
 
-/// The most variants that one sentence or list names; the others are counted.
-const NAMED_MAX: usize = 4;
+/// The maximum number of variants that one sentence or list names. The remaining variants are only counted.
+const MAX_VARIANTS_LISTED_BY_NAME: usize = 4;
 /// Smaller differences in node-hours round to zero in reports.
-const NODE_HOURS_MIN: f64 = 0.005;
+const MIN_REPORTED_NODE_HOURS_DIFFERENCE: f64 = 0.005;
 
 /// The result of a comparison in one phrase, such as which variant is best.
-pub(crate) fn headline(comparison: &Comparison) -> String {
+pub(crate) fn comparison_headline(comparison: &Comparison) -> String {
     let (all, first) = (comparison.rows.len(), comparison.rows.first().map_or("", |row| row.name.as_str()));
     let reason = match comparison.no_winner {
         None => return format!("{first} is the best of {all} variants"),
@@ -49,8 +49,9 @@ pub(crate) fn ranking_reason_sentences(comparison: &Comparison) -> Vec<String> {
             why_ranked_lower(second, lead, comparison.seeds).map(|it| format!("Next is {}: it {it}.", second.label)),
         );
     }
-    sentences.extend(comparison.ties.iter().take(NAMED_MAX - 1).map(|it| describe_tie(comparison, it)));
-    if let more @ 1.. = comparison.ties.len().saturating_sub(NAMED_MAX - 1) {
+    sentences
+        .extend(comparison.ties.iter().take(MAX_VARIANTS_LISTED_BY_NAME - 1).map(|it| describe_tie(comparison, it)));
+    if let more @ 1.. = comparison.ties.len().saturating_sub(MAX_VARIANTS_LISTED_BY_NAME - 1) {
         sentences.push(format!("Also tied with it: {}.", counted(more as u64, "more variant")));
     }
     let mut leads =
@@ -70,8 +71,8 @@ pub(crate) fn ranking_warnings(comparison: &Comparison) -> Vec<String> {
         let labels: Vec<&str> = comparison.rows.iter().filter(|row| keep(row)).map(|row| row.label.as_str()).collect();
         match labels.len() {
             0 => None,
-            1..=NAMED_MAX if labels.iter().all(|label| !label.contains(',')) => Some(listed(&labels)),
-            1..=NAMED_MAX => Some(labels.join("; ")),
+            1..=MAX_VARIANTS_LISTED_BY_NAME if labels.iter().all(|label| !label.contains(',')) => Some(listed(&labels)),
+            1..=MAX_VARIANTS_LISTED_BY_NAME => Some(labels.join("; ")),
             many => Some(format!("{many} variants")),
         }
     };
@@ -119,7 +120,10 @@ fn variant_result_phrase(row: &Row, seeds: u64) -> String {
         refuted => format!("violates {} {}", violated_objectives(row), seeds_phrase(refuted, seeds)),
     };
     if row.completed == 0 {
-        return format!("{objectives}, and its upgrade ends as \"{}\"", usual_failure(row).map_or("", Ending::name));
+        return format!(
+            "{objectives}, and its upgrade ends as \"{}\"",
+            most_frequent_failure(row).map_or("", Ending::name)
+        );
     }
     let partly = if row.completed < seeds { format!(" {}", seeds_phrase(row.completed, seeds)) } else { String::new() };
     let windows = row.maintenance_windows.map(|windows| format!(", {}", counted(windows, "maintenance window")));
@@ -140,7 +144,7 @@ fn violated_objectives(row: &Row) -> String {
 }
 
 /// The most frequent ending other than completion.
-pub(crate) fn usual_failure(row: &Row) -> Option<Ending> {
+pub(crate) fn most_frequent_failure(row: &Row) -> Option<Ending> {
     let failures = row.endings.iter().filter(|(ending, _)| **ending != Ending::Completed);
     failures.max_by_key(|(_, seeds)| **seeds).map(|(ending, _)| *ending)
 }
@@ -176,11 +180,11 @@ fn describe_flaws(flaw_count: usize, chance: Chance) -> String {
     )
 }
 
-/// The safe variant with the fewest node-hours, if the winner needs noticeably more.
+/// A note that names the safe variant with the fewest extra node-hours, if the winner needs noticeably more.
 fn cheaper_variant_note(comparison: &Comparison, first: &Row) -> Option<String> {
     /// A variant is mentioned if it needs less than this fraction of the winner's node-hours. The threshold is an
     /// estimate.
-    const CHEAPER_RATIO: f64 = 0.9;
+    const CHEAPER_VARIANT_MAX_COST_RATIO: f64 = 0.9;
     let is_safe = |row: &&Row| {
         row.passes_on_every_seed()
             && row.seeds_with_completed_upgrade() == comparison.seeds
@@ -189,7 +193,8 @@ fn cheaper_variant_note(comparison: &Comparison, first: &Row) -> Option<String> 
     };
     let cheapest =
         comparison.rows.iter().filter(is_safe).min_by(|a, b| a.extra_node_hours.total_cmp(&b.extra_node_hours))?;
-    let is_cheaper = cheapest.extra_node_hours + NODE_HOURS_MIN < first.extra_node_hours * CHEAPER_RATIO;
+    let is_cheaper = cheapest.extra_node_hours + MIN_REPORTED_NODE_HOURS_DIFFERENCE
+        < first.extra_node_hours * CHEAPER_VARIANT_MAX_COST_RATIO;
     (comparison.winner.is_some() && is_cheaper).then(|| {
         format!(
             "If cost matters more than time, {} needs {:.2} extra node-hours instead of {:.2}, and takes {}.",
@@ -201,7 +206,7 @@ fn cheaper_variant_note(comparison: &Comparison, first: &Row) -> Option<String> 
     })
 }
 
-/// The best safe variant whose etcd tolerates more failures than that of the top-ranked variant.
+/// A note that names the best safe variant whose etcd tolerates more failures than that of the top-ranked variant.
 fn higher_etcd_tolerance_note(comparison: &Comparison, first: &Row) -> Option<String> {
     let own = first.quorum_margin?;
     let is_safe = |row: &&Row| row.passes_on_every_seed() && row.seeds_with_completed_upgrade() == comparison.seeds;
@@ -213,7 +218,7 @@ fn higher_etcd_tolerance_note(comparison: &Comparison, first: &Row) -> Option<St
     ))
 }
 
-/// Why a variant is tied with the top-ranked variant, and what differs nevertheless.
+/// Explains why a variant is tied with the top-ranked variant, and lists their significant differences.
 fn describe_tie(comparison: &Comparison, tie: &Tie) -> String {
     let label = comparison.rows.iter().rfind(|row| row.name == tie.name).map_or(&tie.name, |row| &row.label);
     let reason =
@@ -255,7 +260,7 @@ fn describe_significant_difference(difference: &Difference) -> Option<String> {
     let (times, hours) = (range([least, most].map(short_length)), range([least, most].map(|it| format!("{it:.2}"))));
     Some(match difference.figure {
         Figure::Refuted | Figure::Completed | Figure::FlawChance | Figure::ResidualChance => return None,
-        Figure::ExtraNodeHours if most < NODE_HOURS_MIN => return None,
+        Figure::ExtraNodeHours if most < MIN_REPORTED_NODE_HOURS_DIFFERENCE => return None,
         Figure::Exposure => format!("spends {times} {} at risk of dropping requests", word("more", "less")),
         Figure::Length => format!("is {} by {times}", word("slower", "faster")),
         Figure::ExtraNodeHours => format!("uses {hours} {} extra node-hours", word("more", "fewer")),

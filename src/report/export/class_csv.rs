@@ -1,14 +1,14 @@
 //! Students' lab progress as CSV, with one row for each lab folder.
 
 use crate::lab::{Progress, StudentProgressRow};
-use crate::report::formats::table::{Cell, csv_text as csv};
+use crate::report::formats::table::{CsvCell, csv_text as csv};
 use crate::report::terminal::class_text::state_label;
 
 const CSV_HEADER: [&str; 7] = ["student", "lab", "title", "state", "hints", "folder", "problem"];
-/// Without this mark, Excel reads a CSV file in the system's legacy code page and garbles accented names.
+/// Without the byte order mark, Excel reads a CSV file in the system's legacy code page and garbles accented names.
 const BYTE_ORDER_MARK: char = '\u{feff}';
 /// The number of significant digits that a spreadsheet keeps of a number.
-const EXACT_DIGITS: usize = 15;
+const SPREADSHEET_SIGNIFICANT_DIGITS: usize = 15;
 
 /// Renders one row for each lab folder, in the given order.
 pub fn table(class: &[Progress]) -> String {
@@ -22,11 +22,11 @@ pub(crate) fn lab_status_csv(rows: &[StudentProgressRow]) -> String {
         [
             name_cell(student),
             name_cell(&lab.map(|number| number.to_string()).or_else(|| row.name.clone()).unwrap_or_default()),
-            Cell::text(&row.title),
-            Cell::text(state_label(*state)),
-            Cell::count(*hints as u64),
+            CsvCell::text(&row.title),
+            CsvCell::text(state_label(*state)),
+            CsvCell::count(*hints as u64),
             name_cell(folder),
-            Cell::text(row.problem.as_deref().unwrap_or_default()),
+            CsvCell::text(row.problem.as_deref().unwrap_or_default()),
         ]
     };
     let text = csv(CSV_HEADER, rows.iter().map(cells)).expect("could not write the lab results as CSV to memory");
@@ -34,11 +34,12 @@ pub(crate) fn lab_status_csv(rows: &[StudentProgressRow]) -> String {
 }
 
 /// A text cell, with a `'` before a name that a spreadsheet would turn into another number or a date, such as `007`.
-fn name_cell(name: &str) -> Cell {
+fn name_cell(name: &str) -> CsvCell {
     let is_numeric = name.starts_with(|c: char| c.is_ascii_digit())
         && name.chars().all(|c| c.is_ascii_digit() || ".,-/:eE%".contains(c));
-    let survives = name.len() <= EXACT_DIGITS && name.parse::<u64>().is_ok_and(|number| number.to_string() == name);
-    if is_numeric && !survives { Cell::text(&format!("'{name}")) } else { Cell::text(name) }
+    let survives = name.len() <= SPREADSHEET_SIGNIFICANT_DIGITS
+        && name.parse::<u64>().is_ok_and(|number| number.to_string() == name);
+    if is_numeric && !survives { CsvCell::text(&format!("'{name}")) } else { CsvCell::text(name) }
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The scenario with the advised changes, in the comments and layout of the file that it came from.
+//! Applies suggested fixes to a scenario's TOML text, preserving the comments and layout of the original file.
 
 use std::collections::BTreeSet;
 
@@ -8,12 +8,14 @@ use crate::import::Imported;
 use crate::prove::advise::Advice;
 use crate::scenario;
 
-/// [`Advice::document`] as an edit of `original`, the text of the scenario that the advice is for.
+/// Applies the suggested fixes to the scenario text `original`, keeping its comments. The result is equivalent to
+/// [`Advice::document`].
 pub fn of_file(original: &str, advice: &Advice) -> String {
     edited_text_if_equivalent(edit_to_match(original, &advice.document), &advice.document)
 }
 
-/// Like [`of_file`] for an imported scenario. A changed line loses the comment that says where its value was read.
+/// Applies the suggested fixes to an imported scenario, like [`of_file`]. A changed line loses the comment that says
+/// where its value was read.
 pub fn of_import(imported: &Imported, advice: &Advice) -> String {
     let unchanged: BTreeSet<&str> = imported.scenario.lines().collect();
     let line = |line: &str| match line.split_once("  # ").filter(|_| !unchanged.contains(line)) {
@@ -49,7 +51,7 @@ fn update_table(table: &mut dyn TableLike, target: &InlineTable) -> bool {
         match table.get_mut(key) {
             Some(item) => update_item(item, wanted),
             None => {
-                table.insert(key, Item::Value(undecorated(wanted)));
+                table.insert(key, Item::Value(without_comments_or_whitespace(wanted)));
                 has_other_keys = true;
             }
         }
@@ -65,14 +67,17 @@ fn update_item(item: &mut Item, wanted: &Value) {
         (Item::ArrayOfTables(all), _, Some(wanted)) if all.len() == wanted.len() => {
             all.iter_mut().zip(wanted).for_each(|(table, wanted)| _ = update_table(table, wanted));
         }
-        (Item::None | Item::Table(_) | Item::ArrayOfTables(_), ..) => *item = Item::Value(undecorated(wanted)),
+        (Item::None | Item::Table(_) | Item::ArrayOfTables(_), ..) => {
+            *item = Item::Value(without_comments_or_whitespace(wanted))
+        }
     }
 }
 
 fn update_value(value: &mut Value, wanted: &Value) {
     match (&mut *value, wanted) {
         (Value::InlineTable(table), Value::InlineTable(wanted)) => {
-            // The spaces before the closing brace belong to the last value. A table with comments keeps its layout.
+            // Reformat a one-line inline table after adding or removing a key, because toml_edit stores the space
+            // before `}` with the last value. A multi-line table keeps its layout and comments.
             if update_table(table, wanted) && !table.to_string().trim().trim_end_matches(|c| c != '}').contains('\n') {
                 table.fmt();
             }
@@ -83,13 +88,13 @@ fn update_value(value: &mut Value, wanted: &Value) {
         (current, _) if is_same_scalar(current, wanted) => {}
         (current, _) => {
             let decor = current.decor().clone();
-            *current = undecorated(wanted);
+            *current = without_comments_or_whitespace(wanted);
             *current.decor_mut() = decor;
         }
     }
 }
 
-/// A scenario spells out a preset's name as `{ preset = NAME }`, which means the same.
+/// Whether two TOML scalars are equal. A preset name also equals its table form, `{ preset = NAME }`.
 fn is_same_scalar(value: &Value, wanted: &Value) -> bool {
     let preset = wanted.as_inline_table().filter(|table| table.len() == 1).and_then(|table| table.get("preset"));
     let parts = |it: &Value| (it.as_str().map(str::to_owned), it.as_integer(), it.as_float(), it.as_bool());
@@ -97,7 +102,7 @@ fn is_same_scalar(value: &Value, wanted: &Value) -> bool {
     is_scalar && parts(value) == parts(preset.unwrap_or(wanted))
 }
 
-fn undecorated(value: &Value) -> Value {
+fn without_comments_or_whitespace(value: &Value) -> Value {
     let mut value = value.clone();
     value.decor_mut().clear();
     value
@@ -107,7 +112,7 @@ fn undecorated(value: &Value) -> Value {
 mod tests {
     use super::*;
 
-    const ORIGINAL: &str = r#"# The shop.
+    const ORIGINAL_SCENARIO_TOML: &str = r#"# The shop.
 schema = 1
 
 [[node_pool]]  # Spot instances
@@ -140,19 +145,25 @@ min_available = 1
             pdb = { max_unavailable = 1 }
             pre_stop = "10s"
         "#;
-        let expected = ORIGINAL
+        let expected = ORIGINAL_SCENARIO_TOML
             .replace("count = 3", "count = 4")
             .replace("= 1  # for now", "= 2  # for now")
             .replace("\"2s\" }", "\"2s\", timeout = \"1s\" }")
             .replace("rps = 10\n", "rps = 10\npre_stop = \"10s\"\n")
             .replace("min_available", "max_unavailable");
-        assert_eq!(edit_to_match(ORIGINAL, target), Some(expected.clone()));
-        assert_eq!(edit_to_match(&ORIGINAL.replace('\n', "\r\n"), target), Some(expected.replace('\n', "\r\n")));
-        assert_eq!(edit_to_match(ORIGINAL, ORIGINAL).as_deref(), Some(ORIGINAL));
+        assert_eq!(edit_to_match(ORIGINAL_SCENARIO_TOML, target), Some(expected.clone()));
+        assert_eq!(
+            edit_to_match(&ORIGINAL_SCENARIO_TOML.replace('\n', "\r\n"), target),
+            Some(expected.replace('\n', "\r\n"))
+        );
+        assert_eq!(
+            edit_to_match(ORIGINAL_SCENARIO_TOML, ORIGINAL_SCENARIO_TOML).as_deref(),
+            Some(ORIGINAL_SCENARIO_TOML)
+        );
     }
 
     #[test]
-    fn a_shipped_scenario_keeps_its_comments_and_has_the_meaning_of_the_target() {
+    fn editing_a_builtin_scenario_keeps_its_comments_and_matches_the_target() {
         let original = scenario::shipped::find("no-prestop").unwrap().text;
         let sets = ["app.web.pre_stop='10s'", "app.dns.pdb={max_unavailable=1}", "node_pool.workers.count=4"];
         let target = scenario::document(&scenario::parse("it", original, &sets.map(str::to_owned), None).unwrap());

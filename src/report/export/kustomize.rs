@@ -1,10 +1,10 @@
-//! Advice as a kustomize component, for callers that have only [`Workload`] records and not the manifests.
+//! Renders suggested fixes as a kustomize component, for callers that have [`Workload`] records but no manifests.
 
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use crate::base::{CollectMap, Version};
+use crate::base::{CollectBTreeMap, Version};
 use crate::import::patch::is_label_stable_across_releases;
 use crate::import::{Files, Options, Workload, import};
 use crate::prove::advise::{Advice, Needed};
@@ -19,7 +19,8 @@ pub fn files(advice: &Advice, workloads: &[Workload], version: Version) -> Vec<(
     let items: Vec<_> = built_in().flat_map(placeholder_manifests).collect();
     let list = json!({ "apiVersion": "v1", "kind": "List", "items": items });
     let files = Files::of_text("workloads.json", &list.to_string()).unwrap_or_default();
-    // The import names workloads by their order, so those in `list` may get other names than they have in the advice.
+    // The import names workloads by their order, so a re-imported workload may get a different name than it has in
+    // `advice`.
     let imported = import(&files, &Options::default()).map(|imported| imported.workloads).unwrap_or_default();
     let identity = |it: &Workload| [&it.kind, &it.namespace, &it.name].map(String::clone);
     let new_names: BTreeMap<_, &str> = imported.iter().map(|it| (identity(it), it.app.as_str())).collect_map();
@@ -32,8 +33,8 @@ pub fn files(advice: &Advice, workloads: &[Workload], version: Version) -> Vec<(
     Patch::with_renamed_workloads(advice, &files, version, |change| path(change).unwrap_or_default()).files()
 }
 
-/// The Kubernetes objects of an imported workload. Placeholders stand for a preStop hook and a PodDisruptionBudget, so
-/// that a patch removes the fields that it replaces.
+/// Reconstructs minimal Kubernetes manifests for an imported workload. Its preStop hook and PodDisruptionBudget are
+/// placeholders, so that a patch removes the fields that it replaces.
 fn placeholder_manifests(workload: &Workload) -> Vec<Value> {
     let labels = workload.labels.iter().filter(|(key, _)| is_label_stable_across_releases(key));
     let labels: BTreeMap<&str, &str> = labels.map(|(key, value)| (key.as_str(), value.as_str())).collect_map();

@@ -6,19 +6,19 @@ use crate::lab::{AskedQuestion, Checked, Grade, Lab, LabDefinition, LabWithDefec
 
 /// Lists all labs.
 pub fn list() -> Json {
-    builtin::all_labs().iter().map(lab_entry).collect()
+    builtin::all_labs().iter().map(lab_list_entry_json).collect()
 }
 
 /// One lab's entry in the list.
-fn lab_entry(lab: &LabDefinition) -> Json {
+fn lab_list_entry_json(lab: &LabDefinition) -> Json {
     json!({
         "lab": lab.number,
         "name": lab.name,
         "title": lab.title,
         "chapter": lab.chapter,
-        "minutes": lab.minutes,
-        "text": lab.task,
-        "real": lab.real,
+        "minutes": lab.estimated_minutes,
+        "text": lab.instructions,
+        "real": lab.real_cluster_commands,
         "may_change": lab.editable_keys_and_files(),
         "questions": questions_json(&lab.questions),
     })
@@ -35,7 +35,7 @@ pub fn begin((number, lab): (usize, &Lab), file: &str) -> Json {
 
 /// The output of `lab start` for one lab, whose main file to edit is `file`.
 pub(crate) fn lab_start_json(lab: &LabDefinition, file: &str) -> Json {
-    json!({ "file": file, "exercise": lab_entry(lab) })
+    json!({ "file": file, "exercise": lab_list_entry_json(lab) })
 }
 
 /// The result of `lab check`. The fields for failure reasons that do not apply are empty.
@@ -43,7 +43,7 @@ pub fn checked((number, lab): (usize, &Lab), checked: &Checked) -> Json {
     lab_grade_json(&lab.to_numbered_definition(number), &checked.into())
 }
 
-/// The result of `lab check`, as for [`checked`].
+/// The result of `lab check` as JSON, in the same format as [`checked`].
 pub(crate) fn lab_grade_json(lab: &LabDefinition, grade: &Grade) -> Json {
     let mut result = json!({
         "lab": lab.number,
@@ -57,16 +57,16 @@ pub(crate) fn lab_grade_json(lab: &LabDefinition, grade: &Grade) -> Json {
         "chain": [],
         "command": null,
         "explanation": null,
-        "next": lab.next,
+        "next": lab.next_lab,
     });
     match grade {
         Grade::Passed => result["explanation"] = json!(lab.explanation),
-        Grade::Changed(keys) => result["changed"] = json!(keys),
+        Grade::LockedItemsChanged(keys) => result["changed"] = json!(keys),
         Grade::Unanswered(questions) => result["unanswered"] = questions_json(questions),
-        Grade::Fails(shortfall) => {
-            result["why"] = json!(shortfall.why);
+        Grade::GoalMissed(shortfall) => {
+            result["why"] = json!(shortfall.reason);
             result["chain"] = shortfall.counterexample.iter().flat_map(|found| found.chain.clone()).collect();
-            result["command"] = json!(shortfall.command);
+            result["command"] = json!(shortfall.runbook_command);
         }
     }
     result
@@ -87,7 +87,8 @@ pub(crate) fn lab_solutions_json(labs: &[LabWithDefects]) -> Json {
     let one = |LabWithDefects { lab, defects }: &LabWithDefects| {
         let answers: Map<String, Json> =
             lab.questions.iter().map(|question| (question.key.clone(), json!(question.answers.first()))).collect();
-        let diffs = lab.solution.iter().filter_map(|(file, solved)| Some(changes(lab.start.get(file)?, solved)));
+        let diffs =
+            lab.solution_files.iter().filter_map(|(file, solved)| Some(changes(lab.starting_files.get(file)?, solved)));
         json!({
             "lab": lab.number,
             "name": lab.name,
@@ -95,7 +96,7 @@ pub(crate) fn lab_solutions_json(labs: &[LabWithDefects]) -> Json {
             "passes": defects.is_empty(),
             "defects": defects,
             "changes": diffs.flatten().collect::<Vec<_>>(),
-            "files": lab.solution,
+            "files": lab.solution_files,
             "answers": answers,
             "why": lab.explanation,
         })

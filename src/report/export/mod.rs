@@ -1,4 +1,4 @@
-//! Files for other programs that describe advice and labs.
+//! Exports suggested fixes and lab results as files for other programs.
 
 pub mod class_csv;
 pub mod fixed_scenario;

@@ -9,10 +9,10 @@ pub static FORMAT: Format = Format {
     file: "report.html",
     about: "Self-contained HTML page that replays the run: cluster state, events with their causes, and metrics",
     of_proofs: false,
-    render,
+    render: render_replay_html,
 };
 
-fn render(run_or_proof: Found<'_>, origin: Origin<'_>) -> Option<String> {
+fn render_replay_html(run_or_proof: Found<'_>, origin: Origin<'_>) -> Option<String> {
     let Found::Run(outcome, Some(trace)) = run_or_proof else { return None };
     replay::render(outcome, trace, origin.command)
 }

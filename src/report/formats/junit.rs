@@ -7,7 +7,7 @@ use crate::observe::laws;
 use crate::prove::Proof;
 use crate::report::figures::timed;
 use crate::report::safe::escaped;
-use crate::report::sections::hints::hints;
+use crate::report::sections::hints::suggested_next_steps;
 use crate::sim::Outcome;
 use crate::sim::findings::{Finding, ObjectName};
 use crate::sim::outcome::{Reason, Verdict};
@@ -18,13 +18,13 @@ pub static FORMAT: Format = Format {
     file: "junit.xml",
     about: "JUnit XML with one test case per invariant and workload of a run, or per step of a proof",
     of_proofs: true,
-    render,
+    render: render_junit_xml,
 };
 
-fn render(run_or_proof: Found<'_>, origin: Origin<'_>) -> Option<String> {
+fn render_junit_xml(run_or_proof: Found<'_>, origin: Origin<'_>) -> Option<String> {
     let (name, cases) = match run_or_proof {
-        Found::Run(outcome, _) => (&outcome.scenario.name, run_cases(outcome)),
-        Found::Proof(proof) => (&proof.scenario.name, proof_cases(proof)),
+        Found::Run(outcome, _) => (&outcome.scenario.name, junit_cases_for_run(outcome)),
+        Found::Proof(proof) => (&proof.scenario.name, junit_cases_for_proof(proof)),
     };
     let mut suite = TestSuite::new(name.as_str());
     suite.add_test_cases(cases);
@@ -70,17 +70,17 @@ fn workload_suite(scenario: &str, findings: &[Finding], safe: &[ObjectName]) -> 
     suite
 }
 
-fn run_cases(outcome: &Outcome) -> Vec<TestCase> {
+fn junit_cases_for_run(outcome: &Outcome) -> Vec<TestCase> {
     let class = format!("{}.seed-{}", outcome.scenario.name, outcome.seed);
     let mut names: Vec<&str> = laws::CATALOG.iter().map(laws::Law::name).collect();
-    // Also add the reasons that are not invariants, such as a simulation limit.
+    // Also add test cases for the failure reasons that are not invariants, such as a simulation limit.
     names.extend(outcome.reasons.iter().map(|reason| reason.law.as_str()).filter(|law| laws::find(law).is_none()));
     names.dedup();
     let case = |name: &str| {
         let broken: Vec<&Reason> = outcome.reasons.iter().filter(|reason| reason.law == name).collect();
         let messages: Vec<&str> = broken.iter().map(|reason| reason.message.as_str()).collect();
         let causes = broken.iter().map(|reason| causal_chain_text(&reason.cause));
-        let causes: Vec<String> = causes.chain(next_steps_text(&hints(outcome))).collect();
+        let causes: Vec<String> = causes.chain(next_steps_text(&suggested_next_steps(outcome))).collect();
         let mut case = TestCase::new(name, case_status(&messages.join("; "), &causes.join("\n\n")));
         case.set_classname(class.as_str());
         case
@@ -88,7 +88,7 @@ fn run_cases(outcome: &Outcome) -> Vec<TestCase> {
     names.into_iter().map(case).collect()
 }
 
-fn proof_cases(proof: &Proof) -> Vec<TestCase> {
+fn junit_cases_for_proof(proof: &Proof) -> Vec<TestCase> {
     let class = format!("{}.proof", proof.scenario.name);
     let stage = |stage: &crate::prove::report::Stage| {
         let name = format!("{} faults, {}", stage.faults, stage.method.name());
@@ -122,7 +122,7 @@ fn next_steps_text(steps: &[String]) -> Option<String> {
     (!steps.is_empty()).then(|| format!("Next steps:\n{}", steps.join("\n")))
 }
 
-/// A failure with this message, or a success if the message is empty.
+/// A JUnit failure status with `message`, or a success status if `message` is empty.
 fn case_status(message: &str, cause: &str) -> TestCaseStatus {
     if message.is_empty() {
         return TestCaseStatus::success();

@@ -4,7 +4,7 @@ use super::{Format, Found, Origin};
 use crate::prove::Proof;
 use crate::report::figures::{count, instant, length, timed};
 use crate::report::safe::escaped;
-use crate::report::sections::hints::hints;
+use crate::report::sections::hints::suggested_next_steps;
 use crate::report::sections::{caveats, finding_list, reasons, risk_text};
 use crate::sim::Outcome;
 use crate::sim::caveats::Caveats;
@@ -17,25 +17,25 @@ pub static FORMAT: Format = Format {
     file: "summary.md",
     about: "Markdown summary for a pull request comment or a CI job summary",
     of_proofs: true,
-    render,
+    render: render_markdown_summary,
 };
 
-/// The most findings that are listed, so that the summary fits in a pull request comment of 65,536 characters.
-const FINDINGS_MAX: usize = 100;
+/// The maximum number of listed findings, so that the summary fits in a pull request comment of 65,536 characters.
+const MAX_LISTED_FINDINGS: usize = 100;
 /// The maximum number of violations that are listed. The rest are only counted.
-const REASONS_MAX: usize = 5;
+const MAX_LISTED_VIOLATIONS: usize = 5;
 
-fn render(run_or_proof: Found<'_>, origin: Origin<'_>) -> Option<String> {
+fn render_markdown_summary(run_or_proof: Found<'_>, origin: Origin<'_>) -> Option<String> {
     let mut lines = match run_or_proof {
-        Found::Run(outcome, _) => run_lines(outcome),
-        Found::Proof(proof) => proof_lines(proof),
+        Found::Run(outcome, _) => run_summary_markdown_lines(outcome),
+        Found::Proof(proof) => proof_summary_markdown_lines(proof),
     };
     lines.extend([String::new(), "Reproduce:".to_owned(), String::new()]);
     lines.push(format!("    {}", escaped(origin.command)));
     Some(lines.join("\n") + "\n")
 }
 
-fn headline(verdict: Verdict, name: &str) -> String {
+fn verdict_heading_markdown(verdict: Verdict, name: &str) -> String {
     let word = match verdict {
         Verdict::Holds => "✅ holds",
         Verdict::Refuted => "❌ refuted",
@@ -44,9 +44,9 @@ fn headline(verdict: Verdict, name: &str) -> String {
     format!("### {}: {word}", escape_md(name))
 }
 
-fn run_lines(outcome: &Outcome) -> Vec<String> {
+fn run_summary_markdown_lines(outcome: &Outcome) -> Vec<String> {
     let requests = &outcome.requests;
-    let mut lines = vec![headline(outcome.verdict, &outcome.scenario.name), String::new()];
+    let mut lines = vec![verdict_heading_markdown(outcome.verdict, &outcome.scenario.name), String::new()];
     lines.extend(findings_table(&outcome.findings, finding_list::affected_workload_count_text(outcome)));
     lines.extend(["| | |".to_owned(), "|---|---|".to_owned()]);
     let mut row = |key: &str, value: String| lines.push(format!("| {key} | {value} |"));
@@ -68,15 +68,15 @@ fn run_lines(outcome: &Outcome) -> Vec<String> {
             format!("- **{}** at {}: {}", escape_md(&reason.law), instant(reason.at_s), escape_md(&reason.message));
         [vec![head], if outcome.findings.is_empty() { causal_chain_lines(&reason.cause) } else { Vec::new() }].concat()
     };
-    lines.extend(reasons.iter().take(REASONS_MAX).flat_map(told));
-    if let Some(more) = reasons.len().checked_sub(REASONS_MAX).filter(|more| *more > 0) {
+    lines.extend(reasons.iter().take(MAX_LISTED_VIOLATIONS).flat_map(told));
+    if let Some(more) = reasons.len().checked_sub(MAX_LISTED_VIOLATIONS).filter(|more| *more > 0) {
         lines.push(format!("- and {more} more"));
     }
-    lines.extend(next_steps_lines(&hints(outcome)));
+    lines.extend(next_steps_lines(&suggested_next_steps(outcome)));
     lines
 }
 
-/// The findings as a table, followed by an empty line.
+/// The findings as a Markdown table, followed by an empty line.
 fn findings_table(findings: &[Finding], tally: Option<String>) -> Vec<String> {
     if findings.is_empty() {
         return Vec::new();
@@ -91,15 +91,15 @@ fn findings_table(findings: &[Finding], tally: Option<String>) -> Vec<String> {
     };
     let mut lines: Vec<String> = tally.into_iter().flat_map(|tally| [format!("{tally}."), String::new()]).collect();
     lines.extend(["| Severity | Object | Problem | Cause | Fix |".to_owned(), "|---|---|---|---|---|".to_owned()]);
-    lines.extend(findings.iter().take(FINDINGS_MAX).map(row));
-    if let more @ 1.. = findings.len().saturating_sub(FINDINGS_MAX) {
+    lines.extend(findings.iter().take(MAX_LISTED_FINDINGS).map(row));
+    if let more @ 1.. = findings.len().saturating_sub(MAX_LISTED_FINDINGS) {
         lines.push(format!("| | and {more} more in result.json | | | |"));
     }
     lines.push(String::new());
     lines
 }
 
-/// The unsimulated input and assumed values as a list, after an empty line.
+/// The unsimulated input and assumed values as a Markdown list, after an empty line.
 fn caveat_lines(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
     let paragraphs = caveats::labeled_caveat_paragraphs(caveats, verdict);
     let items = paragraphs.iter().map(|(label, paragraph)| format!("- **{label}**: {}", escape_md(paragraph)));
@@ -111,7 +111,7 @@ fn causal_chain_lines(cause: &[String]) -> Vec<String> {
     cause.iter().map(|line| format!("  1. {}", escape_md(&timed(line.trim_start())))).collect()
 }
 
-/// The "Next steps" list, or nothing if there are no steps.
+/// The Markdown lines of the "Next steps" list. Empty if there are no steps.
 fn next_steps_lines(steps: &[String]) -> Vec<String> {
     let lines = steps.iter().map(|next| format!("- {}", escape_md(next)));
     if steps.is_empty() {
@@ -131,9 +131,10 @@ fn result_label(result: crate::sim::outcome::UpgradeResult) -> &'static str {
     }
 }
 
-fn proof_lines(proof: &Proof) -> Vec<String> {
-    let mut lines = vec![headline(proof.verdict, &proof.scenario.name), String::new(), escape_md(&proof.finding)];
-    lines.extend(risk_lines(proof));
+fn proof_summary_markdown_lines(proof: &Proof) -> Vec<String> {
+    let mut lines =
+        vec![verdict_heading_markdown(proof.verdict, &proof.scenario.name), String::new(), escape_md(&proof.finding)];
+    lines.extend(proof_risk_markdown_lines(proof));
     lines.push(String::new());
     lines.extend(findings_table(&proof.findings, None));
     lines.extend(["| faults injected | method | runs | failed runs |".to_owned(), "|--:|---|--:|--:|".to_owned()]);
@@ -155,9 +156,9 @@ fn proof_lines(proof: &Proof) -> Vec<String> {
     lines
 }
 
-/// A proof's verdict for each number of faults and its flaws and residual risks (avoidable and unavoidable harm from
-/// faults), after an empty line.
-fn risk_lines(proof: &Proof) -> Vec<String> {
+/// Markdown lines with a proof's verdict for each number of faults, and the avoidable and unavoidable harm from faults
+/// that it found. Starts with an empty line.
+fn proof_risk_markdown_lines(proof: &Proof) -> Vec<String> {
     let item = |label: &str, body: &str| format!("- **{label}**: {}", escape_md(body));
     let mut lines = vec![String::new()];
     lines.extend(

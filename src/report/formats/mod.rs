@@ -16,12 +16,12 @@ use crate::observe::trace::Trace;
 use crate::prove::Proof;
 use crate::sim::Outcome;
 
-/// The result to render.
+/// The result to render: a single simulation run or a proof.
 #[derive(Clone, Copy, Debug)]
 pub enum Found<'a> {
     /// A run, with its trace if one was recorded.
     Run(&'a Outcome, Option<&'a Trace>),
-    /// A proof.
+    /// The result of `rollproof prove`.
     Proof(&'a Proof),
 }
 

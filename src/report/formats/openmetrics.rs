@@ -15,10 +15,10 @@ pub static FORMAT: Format = Format {
     file: "metrics.txt",
     about: "OpenMetrics text: ready pods and etcd failure tolerance over time, requests by client and cause",
     of_proofs: false,
-    render,
+    render: render_openmetrics,
 };
 
-fn render(run_or_proof: Found<'_>, _: Origin<'_>) -> Option<String> {
+fn render_openmetrics(run_or_proof: Found<'_>, _: Origin<'_>) -> Option<String> {
     let Found::Run(outcome, trace) = run_or_proof else { return None };
     let mut page = MetricsWriter::default();
     let end = outcome.sim_seconds;

@@ -1,6 +1,6 @@
 //! CSV of each client group's requests, with lost requests by cause.
 
-use super::table::{Cell, csv_text};
+use super::table::{CsvCell, csv_text};
 use super::{Format, Found, Origin};
 
 /// This format's entry in the catalogue of output formats.
@@ -9,22 +9,22 @@ pub static FORMAT: Format = Format {
     file: "requests.csv",
     about: "CSV of requests by client group and cause of loss; the row with an empty cause is the group's total",
     of_proofs: false,
-    render,
+    render: render_requests_csv,
 };
 
-fn render(run_or_proof: Found<'_>, _: Origin<'_>) -> Option<String> {
+fn render_requests_csv(run_or_proof: Found<'_>, _: Origin<'_>) -> Option<String> {
     let Found::Run(outcome, _) = run_or_proof else { return None };
     let rows = outcome.requests.by_client.iter().flat_map(|(client, share)| {
         let whole = [
-            Cell::text(client),
-            Cell::text(""),
-            Cell::count(share.sent),
-            Cell::count(share.lost),
-            Cell::seconds(Some(share.exposed_s)),
+            CsvCell::text(client),
+            CsvCell::text(""),
+            CsvCell::count(share.sent),
+            CsvCell::count(share.lost),
+            CsvCell::seconds(Some(share.exposed_s)),
         ];
         let cause = move |(cause, lost): (&String, &u64)| {
-            let none = Cell::seconds(None);
-            [Cell::text(client), Cell::text(cause), Cell::text(""), Cell::count(*lost), none]
+            let none = CsvCell::seconds(None);
+            [CsvCell::text(client), CsvCell::text(cause), CsvCell::text(""), CsvCell::count(*lost), none]
         };
         std::iter::once(whole).chain(share.by_cause.iter().map(cause))
     });

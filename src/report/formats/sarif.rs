@@ -19,25 +19,25 @@ pub static FORMAT: Format = Format {
     file: "result.sarif",
     about: "SARIF 2.1.0 for code scanning: one result per finding, at the workload's file and line",
     of_proofs: true,
-    render,
+    render: render_sarif,
 };
 
-/// What one SARIF result reports.
+/// The content of one entry in a SARIF report's `results` array.
 struct SarifResult<'a> {
-    /// The invariant, or else why the verdict is undecided.
+    /// The SARIF rule id: the name of the violated invariant, or of the reason why the verdict is undecided.
     rule: &'a str,
-    /// The fingerprint, which stays the same when lines move or numbers change.
-    identity: &'a str,
+    /// The SARIF fingerprint of the result, which stays the same when lines move or numbers change.
+    fingerprint: &'a str,
     message: String,
     /// The workload's place in its manifest, as `FILE:LINE`.
     location: Option<&'a str>,
-    chain: &'a [String],
-    level: Level,
+    causal_chain: &'a [String],
+    level: SarifLevel,
 }
 
-/// Whether a result fails the check.
+/// The severity of a SARIF result, which determines whether the result fails the code scanning check.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Level {
+enum SarifLevel {
     Error,
     /// Harm from a fault that no upgrade plan avoids (a residual risk). It does not refute the plan.
     Note,
@@ -45,37 +45,45 @@ enum Level {
 }
 
 impl<'a> SarifResult<'a> {
-    fn of_finding(finding: &'a Finding) -> SarifResult<'a> {
+    fn from_finding(finding: &'a Finding) -> SarifResult<'a> {
         SarifResult {
             rule: &finding.invariant,
-            identity: &finding.id,
+            fingerprint: &finding.id,
             message: format!("{}. {} Fix: {}.", finding.title(), finding.description(), finding.fix),
             location: finding.location.as_deref(),
-            chain: &finding.chain,
-            level: if finding.accepted { Level::Accepted } else { Level::Error },
+            causal_chain: &finding.chain,
+            level: if finding.accepted { SarifLevel::Accepted } else { SarifLevel::Error },
         }
     }
 
-    fn of_risk(risk: &'a Risk, level: Level) -> SarifResult<'a> {
-        let details =
-            risk_text::flaw_detail_paragraphs(risk).into_iter().filter(|(label, _)| *label != risk_text::LOCATION);
+    fn from_risk(risk: &'a Risk, level: SarifLevel) -> SarifResult<'a> {
+        let details = risk_text::flaw_detail_paragraphs(risk)
+            .into_iter()
+            .filter(|(label, _)| *label != risk_text::FILE_LOCATION_LABEL);
         let lines: Vec<String> = details.map(|(label, text)| format!("{label}: {text}")).collect();
         SarifResult {
             rule: &risk.worst.invariant,
-            identity: &risk.id,
+            fingerprint: &risk.id,
             message: format!("{}\n{}", risk.title, lines.join("\n")),
             location: risk.location.as_deref(),
-            chain: &[],
+            causal_chain: &[],
             level,
         }
     }
 
-    fn of_rule(rule: &'a str, message: &str, chain: &'a [String]) -> SarifResult<'a> {
-        SarifResult { rule, identity: rule, message: message.to_owned(), location: None, chain, level: Level::Error }
+    fn from_rule(rule: &'a str, message: &str, chain: &'a [String]) -> SarifResult<'a> {
+        SarifResult {
+            rule,
+            fingerprint: rule,
+            message: message.to_owned(),
+            location: None,
+            causal_chain: chain,
+            level: SarifLevel::Error,
+        }
     }
 }
 
-fn render(run_or_proof: Found<'_>, origin: Origin<'_>) -> Option<String> {
+fn render_sarif(run_or_proof: Found<'_>, origin: Origin<'_>) -> Option<String> {
     let entries = sarif_results(run_or_proof);
     let mut rules: Vec<Json> =
         laws::CATALOG.iter().map(|law| rule_json(law.name(), law.entry.about, law.entry.details)).collect();
@@ -101,25 +109,27 @@ fn render(run_or_proof: Found<'_>, origin: Origin<'_>) -> Option<String> {
 fn sarif_results(run_or_proof: Found<'_>) -> Vec<SarifResult<'_>> {
     match run_or_proof {
         Found::Run(outcome, _) => {
-            // Findings already cover the violations. An undecided run, or one from `sim::run`, has only its reasons.
+            // Violations are already reported as findings. Fall back to `reasons` for a run without unaccepted
+            // findings, such as an undecided run or one from `sim::run`.
             let is_explained = outcome.findings.iter().any(|finding| !finding.accepted);
             let reasons = outcome.reasons.iter().filter(|_| !is_explained);
-            let reasons = reasons.map(|reason| SarifResult::of_rule(&reason.law, &reason.message, &reason.cause));
-            outcome.findings.iter().map(SarifResult::of_finding).chain(reasons).collect()
+            let reasons = reasons.map(|reason| SarifResult::from_rule(&reason.law, &reason.message, &reason.cause));
+            outcome.findings.iter().map(SarifResult::from_finding).chain(reasons).collect()
         }
         Found::Proof(proof) => proof_sarif_results(proof),
     }
 }
 
 fn proof_sarif_results(proof: &Proof) -> Vec<SarifResult<'_>> {
-    let residual = if proof.caveats.strict { Level::Error } else { Level::Note };
-    let mut entries: Vec<SarifResult<'_>> = proof.findings.iter().map(SarifResult::of_finding).collect();
-    entries.extend(proof.risks.flaws.iter().map(|flaw| SarifResult::of_risk(flaw, Level::Error)));
-    entries.extend(proof.risks.residual_risks.iter().map(|risk| SarifResult::of_risk(risk, residual)));
-    if entries.iter().all(|entry| entry.level != Level::Error) {
-        entries.extend(proof.counterexample.iter().map(|it| SarifResult::of_rule(&it.law, &proof.finding, &it.chain)));
+    let residual = if proof.caveats.strict { SarifLevel::Error } else { SarifLevel::Note };
+    let mut entries: Vec<SarifResult<'_>> = proof.findings.iter().map(SarifResult::from_finding).collect();
+    entries.extend(proof.risks.flaws.iter().map(|flaw| SarifResult::from_risk(flaw, SarifLevel::Error)));
+    entries.extend(proof.risks.residual_risks.iter().map(|risk| SarifResult::from_risk(risk, residual)));
+    if entries.iter().all(|entry| entry.level != SarifLevel::Error) {
+        entries
+            .extend(proof.counterexample.iter().map(|it| SarifResult::from_rule(&it.law, &proof.finding, &it.chain)));
     }
-    entries.extend(proof.open_questions().map(|(rule, message)| SarifResult::of_rule(rule, &message, &[])));
+    entries.extend(proof.open_questions().map(|(rule, message)| SarifResult::from_rule(rule, &message, &[])));
     entries
 }
 
@@ -140,17 +150,17 @@ fn result_json(entry: &SarifResult<'_>, origin: Origin<'_>) -> Json {
     let region = json!({ "startLine": line, "startColumn": 1, "endLine": line });
     let place = json!({ "artifactLocation": { "uri": file }, "region": region });
     let mut result = json!({
-        "ruleId": entry.rule, "level": if entry.level == Level::Error { "error" } else { "note" },
+        "ruleId": entry.rule, "level": if entry.level == SarifLevel::Error { "error" } else { "note" },
         "message": { "text": entry.message }, "locations": [{ "physicalLocation": place }],
-        "partialFingerprints": { "rollproofFinding/v1": entry.identity },
+        "partialFingerprints": { "rollproofFinding/v1": entry.fingerprint },
     });
-    if entry.level == Level::Accepted {
+    if entry.level == SarifLevel::Accepted {
         result["suppressions"] = json!([{ "kind": "external", "status": "accepted" }]);
     }
-    if !entry.chain.is_empty() {
+    if !entry.causal_chain.is_empty() {
         let step =
             |line: &String| json!({ "location": { "physicalLocation": place, "message": { "text": timed(line) } } });
-        let steps: Vec<Json> = entry.chain.iter().map(step).collect();
+        let steps: Vec<Json> = entry.causal_chain.iter().map(step).collect();
         result["codeFlows"] = json!([{ "threadFlows": [{ "locations": steps }] }]);
     }
     result

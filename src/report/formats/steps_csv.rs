@@ -1,6 +1,6 @@
 //! CSV of the upgrade phases of each node or node group.
 
-use super::table::{Cell, csv_text};
+use super::table::{CsvCell, csv_text};
 use super::{Format, Found, Origin};
 
 /// This format's entry in the catalogue of output formats.
@@ -9,14 +9,14 @@ pub static FORMAT: Format = Format {
     file: "steps.csv",
     about: "CSV of the upgrade phases of each node or node group, with start and end times in seconds",
     of_proofs: false,
-    render,
+    render: render_steps_csv,
 };
 
-fn render(run_or_proof: Found<'_>, _: Origin<'_>) -> Option<String> {
+fn render_steps_csv(run_or_proof: Found<'_>, _: Origin<'_>) -> Option<String> {
     let Found::Run(outcome, _) = run_or_proof else { return None };
     let rows = outcome.upgrade.steps.iter().map(|step| {
-        let (start, end) = (Cell::seconds(Some(step.start_s)), Cell::seconds(step.end_s));
-        [Cell::text(&step.unit), Cell::text(&step.phase), start, end]
+        let (start, end) = (CsvCell::seconds(Some(step.start_s)), CsvCell::seconds(step.end_s));
+        [CsvCell::text(&step.unit), CsvCell::text(&step.phase), start, end]
     });
     csv_text(["unit", "phase", "start_s", "end_s"], rows)
 }

@@ -5,7 +5,7 @@ use crate::report::safe::escaped;
 /// Writes a header and rows as CSV.
 pub(in crate::report) fn csv_text<const N: usize>(
     header: [&str; N],
-    rows: impl Iterator<Item = [Cell; N]>,
+    rows: impl Iterator<Item = [CsvCell; N]>,
 ) -> Option<String> {
     let mut writer = csv::WriterBuilder::new().terminator(csv::Terminator::Any(b'\n')).from_writer(Vec::new());
     writer.write_record(header).ok()?;
@@ -16,24 +16,24 @@ pub(in crate::report) fn csv_text<const N: usize>(
 }
 
 /// The escaped content of a CSV cell.
-pub(in crate::report) struct Cell(String);
+pub(in crate::report) struct CsvCell(String);
 
-impl Cell {
+impl CsvCell {
     /// A text cell, with control characters escaped and a `'` before text that a spreadsheet would evaluate. Source:
     /// OWASP, "CSV injection": cells that begin with one of the characters below are formulas.
-    pub(in crate::report) fn text(text: &str) -> Cell {
+    pub(in crate::report) fn text(text: &str) -> CsvCell {
         let text = escaped(text);
         match text.starts_with(['=', '+', '-', '@', '\t', '\r', '\n']) {
-            true => Cell(format!("'{text}")),
-            false => Cell(text.into_owned()),
+            true => CsvCell(format!("'{text}")),
+            false => CsvCell(text.into_owned()),
         }
     }
     /// A number of seconds with six decimals, or an empty cell for `None`.
-    pub(in crate::report) fn seconds(seconds: Option<f64>) -> Cell {
-        Cell(seconds.map(|seconds| format!("{seconds:.6}")).unwrap_or_default())
+    pub(in crate::report) fn seconds(seconds: Option<f64>) -> CsvCell {
+        CsvCell(seconds.map(|seconds| format!("{seconds:.6}")).unwrap_or_default())
     }
     /// An integer cell.
-    pub(in crate::report) fn count(count: u64) -> Cell {
-        Cell(count.to_string())
+    pub(in crate::report) fn count(count: u64) -> CsvCell {
+        CsvCell(count.to_string())
     }
 }

@@ -13,36 +13,38 @@ use crate::world::tables::watch::ClientKind;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ApiClientCounts {
     /// The total number of clients.
-    pub(crate) all: u32,
-    /// The number that an API server is serving.
+    pub(crate) total: u32,
+    /// The number of clients that an API server is serving.
     pub(crate) served: u32,
 }
 
 /// The API clients of one kind over time.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct ClientSeries {
-    /// The name of the kind, such as `kubelets`.
+    /// The display name of this kind of API client, such as `kubelets`.
     pub(crate) name: &'static str,
     /// The client counts after each change.
     pub(crate) steps: StepSeries<ApiClientCounts>,
 }
 
 /// Display names of the kinds of API client, indexed by the constants below.
-const KIND_NAMES: [&str; 4] = ["kubelets", "kube-proxies", "controllers", "ingress"];
-const KUBELETS: usize = 0;
-const PROXIES: usize = 1;
-const CONTROLLERS: usize = 2;
-const INGRESS: usize = 3;
+const API_CLIENT_KIND_NAMES: [&str; 4] = ["kubelets", "kube-proxies", "controllers", "ingress"];
+const KUBELET_SERIES_INDEX: usize = 0;
+const KUBE_PROXY_SERIES_INDEX: usize = 1;
+const CONTROLLER_SERIES_INDEX: usize = 2;
+const INGRESS_SERIES_INDEX: usize = 3;
 
 /// Identifies an API client by the index of its kind and a number that is unique within the kind.
 type ApiClientId = (usize, u64);
 
-fn client_key(client: ClientKind) -> Option<ApiClientId> {
+fn api_client_id(client: ClientKind) -> Option<ApiClientId> {
     Some(match client {
-        ClientKind::Kubelet(node) => (KUBELETS, node.index() as u64),
-        ClientKind::Proxy(node) => (PROXIES, node.index() as u64),
-        ClientKind::Elected(component, master) => (CONTROLLERS, master.index() as u64 * 2 + component as u64),
-        ClientKind::Router(pod, _) => (INGRESS, pod.index() as u64),
+        ClientKind::Kubelet(node) => (KUBELET_SERIES_INDEX, node.index() as u64),
+        ClientKind::Proxy(node) => (KUBE_PROXY_SERIES_INDEX, node.index() as u64),
+        ClientKind::Elected(component, master) => {
+            (CONTROLLER_SERIES_INDEX, master.index() as u64 * 2 + component as u64)
+        }
+        ClientKind::Router(pod, _) => (INGRESS_SERIES_INDEX, pod.index() as u64),
         ClientKind::Operator(_) => return None,
     })
 }
@@ -59,10 +61,14 @@ fn stopped_clients(fact: &Fact, trace: &Trace) -> Vec<ApiClientId> {
     match *fact {
         Fact::MachineOff { node } => {
             let master = trace.names.master_of.get(node).copied().flatten().map(|master| master.index() as u64 * 2);
-            let elected = master.into_iter().flat_map(|first| [(CONTROLLERS, first), (CONTROLLERS, first + 1)]);
-            elected.chain([(KUBELETS, node.index() as u64), (PROXIES, node.index() as u64)]).collect()
+            let elected = master
+                .into_iter()
+                .flat_map(|first| [(CONTROLLER_SERIES_INDEX, first), (CONTROLLER_SERIES_INDEX, first + 1)]);
+            elected
+                .chain([(KUBELET_SERIES_INDEX, node.index() as u64), (KUBE_PROXY_SERIES_INDEX, node.index() as u64)])
+                .collect()
         }
-        Fact::PodGone { pod } => vec![(INGRESS, pod.index() as u64)],
+        Fact::PodGone { pod } => vec![(INGRESS_SERIES_INDEX, pod.index() as u64)],
         _ => Vec::new(),
     }
 }
@@ -71,8 +77,8 @@ fn stopped_clients(fact: &Fact, trace: &Trace) -> Vec<ApiClientId> {
 pub(crate) fn client_series(trace: &Trace) -> Vec<ClientSeries> {
     let mut known: BTreeMap<ApiClientId, bool> = BTreeMap::new();
     let mut off: BTreeSet<NodeId> = BTreeSet::new();
-    let mut now = [ApiClientCounts::default(); KIND_NAMES.len()];
-    let mut steps: [StepSeries<ApiClientCounts>; KIND_NAMES.len()] = Default::default();
+    let mut now = [ApiClientCounts::default(); API_CLIENT_KIND_NAMES.len()];
+    let mut steps: [StepSeries<ApiClientCounts>; API_CLIENT_KIND_NAMES.len()] = Default::default();
     for record in &trace.records {
         match record.fact {
             Fact::MachineOff { node } => _ = off.insert(node),
@@ -83,7 +89,7 @@ pub(crate) fn client_series(trace: &Trace) -> Vec<ClientSeries> {
         }
         let changed: Vec<(ApiClientId, Option<bool>)> = match record.fact {
             Fact::ClientServed { client, served } => {
-                client_key(client).map(|key| (key, Some(served))).into_iter().collect()
+                api_client_id(client).map(|key| (key, Some(served))).into_iter().collect()
             }
             ref fact => stopped_clients(fact, trace).into_iter().map(|key| (key, None)).collect(),
         };
@@ -94,22 +100,22 @@ pub(crate) fn client_series(trace: &Trace) -> Vec<ClientSeries> {
             };
             if before != served {
                 let count = &mut now[key.0];
-                count.all = count.all + u32::from(served.is_some()) - u32::from(before.is_some());
+                count.total = count.total + u32::from(served.is_some()) - u32::from(before.is_some());
                 count.served = count.served + u32::from(served == Some(true)) - u32::from(before == Some(true));
                 push_counts(&mut steps[key.0], record.at, *count);
             }
         }
     }
-    let named = KIND_NAMES.into_iter().zip(steps).filter(|(_, steps)| !steps.is_empty());
+    let named = API_CLIENT_KIND_NAMES.into_iter().zip(steps).filter(|(_, steps)| !steps.is_empty());
     named.map(|(name, steps)| ClientSeries { name, steps }).collect()
 }
 
 /// Appends a point to the series, or replaces the last point if it has the same time.
-fn push_counts(steps: &mut StepSeries<ApiClientCounts>, at: Time, served: ApiClientCounts) {
+fn push_counts(steps: &mut StepSeries<ApiClientCounts>, at: Time, counts: ApiClientCounts) {
     let at = at.secs_f64();
     match steps.last_mut() {
-        Some(last) if last.0 >= at => last.1 = served,
-        Some(_) | None => steps.push((at, served)),
+        Some(last) if last.0 >= at => last.1 = counts,
+        Some(_) | None => steps.push((at, counts)),
     }
 }
 
@@ -132,7 +138,7 @@ mod tests {
         ];
         let record = |(secs, fact)| Record { at: Time::ZERO + Span::secs(secs), event: 0, fact };
         let trace = Trace { records: facts.into_iter().map(record).collect(), ..Trace::default() };
-        let counts = |(all, served)| ApiClientCounts { all, served };
+        let counts = |(all, served)| ApiClientCounts { total: all, served };
         let expected = [(0.0, (2, 2)), (5.0, (2, 1)), (9.0, (2, 2)), (12.0, (1, 1))];
         let expected = expected.map(|(at, count)| (at, counts(count))).to_vec();
         assert_eq!(client_series(&trace), [ClientSeries { name: "kubelets", steps: expected }]);

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::{ColdSort, Id, Version};
+use crate::base::{DynSort, Id, Version};
 use crate::observe::trace::Trace;
-use crate::report::charts::palette::PHASES;
+use crate::report::charts::palette::PHASES_IN_LEGEND_ORDER;
 use crate::sim::Outcome;
 use crate::world::ids::NodeId;
 use crate::world::messages::fact::{Fact, StepPhase};
@@ -15,13 +15,13 @@ pub(crate) type Interval = (f64, f64);
 
 /// One timeline row: a node such as `workers-2` and its replacements, or the upgrade steps that concern no single node.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Lane {
+pub(crate) struct TimelineLane {
     /// The name shown beside the lane.
     pub(crate) label: String,
     /// The group that the lane belongs to.
     pub(crate) kind: LaneKind,
     /// The intervals in which the lane's successive instances existed, each with its Kubernetes version.
-    pub(crate) lives: Vec<(Interval, Version)>,
+    pub(crate) instance_lifetimes: Vec<(Interval, Version)>,
     /// The upgrade phases, without overlaps.
     pub(crate) phases: Vec<(Interval, StepPhase)>,
     /// The intervals in which the node was Ready, each with its Kubernetes version.
@@ -34,26 +34,26 @@ pub(crate) struct Lane {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum LaneKind {
     /// Upgrade steps that concern a whole node pool, the control plane or the cluster.
-    Plan,
+    UpgradeSteps,
     /// The control-plane nodes.
-    Master,
+    ControlPlane,
     /// A worker node pool, by name.
     Pool(String),
 }
 
 /// Builds the lanes: group-wide upgrade steps first, then control-plane nodes, then node pools, each in node order.
-pub(crate) fn build_timeline_lanes(outcome: &Outcome, trace: &Trace) -> Vec<Lane> {
-    let mut lanes: Vec<Lane> = Vec::new();
+pub(crate) fn build_timeline_lanes(outcome: &Outcome, trace: &Trace) -> Vec<TimelineLane> {
+    let mut lanes: Vec<TimelineLane> = Vec::new();
     let mut places: BTreeMap<String, usize> = BTreeMap::new();
     let mut lane_of: Vec<usize> = Vec::with_capacity(trace.names.nodes.len());
     for (node, label) in trace.names.nodes.entries() {
         let base = base_node_name(label);
         let kind = match trace.names.master_of.get(node) {
-            Some(Some(_)) => LaneKind::Master,
-            Some(None) | None => LaneKind::Pool(pool_name(base).to_owned()),
+            Some(Some(_)) => LaneKind::ControlPlane,
+            Some(None) | None => LaneKind::Pool(pool_name_from_node_name(base).to_owned()),
         };
         let index = *places.entry(base.to_owned()).or_insert_with(|| {
-            lanes.push(Lane::empty(base, kind));
+            lanes.push(TimelineLane::empty(base, kind));
             lanes.len() - 1
         });
         lane_of.push(index);
@@ -64,11 +64,11 @@ pub(crate) fn build_timeline_lanes(outcome: &Outcome, trace: &Trace) -> Vec<Lane
         });
     }
     for step in &outcome.upgrade.steps {
-        let Some(&phase) = PHASES.iter().find(|phase| phase.name() == step.phase) else { continue };
+        let Some(&phase) = PHASES_IN_LEGEND_ORDER.iter().find(|phase| phase.name() == step.phase) else { continue };
         let base =
             if places.contains_key(step.unit.as_str()) { step.unit.as_str() } else { base_node_name(&step.unit) };
         let index = *places.entry(base.to_owned()).or_insert_with(|| {
-            lanes.push(Lane::empty(base, LaneKind::Plan));
+            lanes.push(TimelineLane::empty(base, LaneKind::UpgradeSteps));
             lanes.len() - 1
         });
         let end = step.end_s.unwrap_or(outcome.sim_seconds);
@@ -77,23 +77,30 @@ pub(crate) fn build_timeline_lanes(outcome: &Outcome, trace: &Trace) -> Vec<Lane
     for lane in &mut lanes {
         lane.phases = super::overlap::visible_phases(&lane.phases);
     }
-    lanes.retain(|lane| lane.kind != LaneKind::Plan || lane.phases.iter().any(|((from, to), _)| to > from));
-    lanes.cold_sort_by(|a, b| a.kind.cmp(&b.kind));
+    lanes.retain(|lane| lane.kind != LaneKind::UpgradeSteps || lane.phases.iter().any(|((from, to), _)| to > from));
+    lanes.dyn_sort_by(|a, b| a.kind.cmp(&b.kind));
     lanes
 }
 
-impl Lane {
-    const fn new(label: String, kind: LaneKind) -> Lane {
-        Lane { label, kind, lives: Vec::new(), phases: Vec::new(), ready: Vec::new(), unready: Vec::new() }
+impl TimelineLane {
+    const fn new(label: String, kind: LaneKind) -> TimelineLane {
+        TimelineLane {
+            label,
+            kind,
+            instance_lifetimes: Vec::new(),
+            phases: Vec::new(),
+            ready: Vec::new(),
+            unready: Vec::new(),
+        }
     }
 
-    fn empty(label: &str, kind: LaneKind) -> Lane {
-        Lane::new(label.to_owned(), kind)
+    fn empty(label: &str, kind: LaneKind) -> TimelineLane {
+        TimelineLane::new(label.to_owned(), kind)
     }
 
     /// Adds the time in which a node ran one version. `unready` lists, in order, when that node was not Ready.
     fn add_node_version_period(&mut self, from: f64, to: f64, version: Version, unready: &[Interval]) {
-        self.lives.push(((from, to), version));
+        self.instance_lifetimes.push(((from, to), version));
         let mut ready_from = from;
         for (start, end) in unready.iter().map(|(start, end)| (start.max(from), end.min(to))) {
             if start < end {
@@ -115,10 +122,10 @@ fn base_node_name(label: &str) -> &str {
 }
 
 /// Strips the node number to get the node pool's name: `workers-2` becomes `workers`.
-fn pool_name(place: &str) -> &str {
-    match place.rsplit_once('-') {
+fn pool_name_from_node_name(node_name: &str) -> &str {
+    match node_name.rsplit_once('-') {
         Some((base, ordinal)) if !base.is_empty() && is_number(ordinal) => base,
-        Some(_) | None => place,
+        Some(_) | None => node_name,
     }
 }
 
@@ -128,13 +135,13 @@ fn is_number(text: &str) -> bool {
 
 /// Each node's lifetime, split at every version change.
 fn node_lifetimes(trace: &Trace) -> Vec<(NodeId, Vec<(Interval, Version)>)> {
-    struct Lifetime {
+    struct NodeLifetime {
         from: f64,
         to: Option<f64>,
-        changes: Vec<(f64, Version)>,
+        version_changes: Vec<(f64, Version)>,
     }
-    let born = |_| Lifetime { from: 0.0, to: None, changes: Vec::new() };
-    let mut all: Vec<Lifetime> = trace.names.nodes.ids().map(born).collect();
+    let born = |_| NodeLifetime { from: 0.0, to: None, version_changes: Vec::new() };
+    let mut all: Vec<NodeLifetime> = trace.names.nodes.ids().map(born).collect();
     for record in &trace.records {
         let at = record.at.secs_f64();
         if let Fact::MachineLaunched { node } = record.fact {
@@ -145,16 +152,16 @@ fn node_lifetimes(trace: &Trace) -> Vec<(NodeId, Vec<(Interval, Version)>)> {
             // The node was only rebooting, so its lifetime has not ended.
             all[node.index()].to = None;
         } else if let Fact::NodeRegistered { node, version } = record.fact {
-            all[node.index()].changes.push((at, version));
+            all[node.index()].version_changes.push((at, version));
         }
     }
     let end = trace.end.secs_f64();
-    let cut = |(index, life): (usize, Lifetime)| {
+    let cut = |(index, life): (usize, NodeLifetime)| {
         let node = NodeId::from_index(index);
         let to = life.to.unwrap_or(end);
         let mut stretches = Vec::new();
         let (mut from, mut version) = (life.from, trace.versions.get(node).copied().unwrap_or_default());
-        for (at, next) in life.changes {
+        for (at, next) in life.version_changes {
             if next != version && at > from && at < to {
                 stretches.push(((from, at), version));
                 from = at;
@@ -197,9 +204,10 @@ mod tests {
         let lanes = build_timeline_lanes(&fixtures::passing_outcome(), &fixtures::small_trace());
         let labels: Vec<&str> = lanes.iter().map(|lane| lane.label.as_str()).collect();
         assert_eq!(labels, ["master-1", "master-2", "master-3", "nodes-1", "nodes-2", "nodes-3"]);
-        let versions: Vec<String> = lanes[3].lives.iter().map(|(_, version)| version.to_string()).collect();
+        let versions: Vec<String> =
+            lanes[3].instance_lifetimes.iter().map(|(_, version)| version.to_string()).collect();
         assert_eq!(versions, ["1.14.10", "1.15.7"]);
-        assert!(lanes[3].lives[0].0.1 < lanes[3].lives[1].0.0, "a gap between two machines");
+        assert!(lanes[3].instance_lifetimes[0].0.1 < lanes[3].instance_lifetimes[1].0.0, "a gap between two machines");
     }
 
     #[test]
@@ -208,7 +216,7 @@ mod tests {
         let replacement = NodeId::from_index(trace.names.nodes.len() - 1);
         trace.records.retain(|record| !matches!(record.fact, Fact::NodeReadyIs { node, .. } if node == replacement));
         let lane = build_timeline_lanes(&fixtures::passing_outcome(), &trace).pop().expect("a lane");
-        let (life, version) = lane.lives[1];
+        let (life, version) = lane.instance_lifetimes[1];
         assert_eq!(lane.unready.last(), Some(&life));
         assert!(lane.ready.iter().all(|((from, to), own)| *own != version || from == to));
     }
@@ -223,7 +231,7 @@ mod tests {
             end_s: None,
         });
         let lanes = build_timeline_lanes(&outcome, &fixtures::small_trace());
-        assert_eq!((lanes[0].label.as_str(), &lanes[0].kind), ("cluster", &LaneKind::Plan));
+        assert_eq!((lanes[0].label.as_str(), &lanes[0].kind), ("cluster", &LaneKind::UpgradeSteps));
         assert_eq!(lanes[0].phases, [((1.0, outcome.sim_seconds), StepPhase::Gate)]);
     }
 
@@ -233,6 +241,13 @@ mod tests {
             [base_node_name("workers-2.1"), base_node_name("ip-10.eu"), base_node_name("n.")],
             ["workers-2", "ip-10.eu", "n."]
         );
-        assert_eq!([pool_name("workers-2"), pool_name("gpu"), pool_name("a-b-12")], ["workers", "gpu", "a-b"]);
+        assert_eq!(
+            [
+                pool_name_from_node_name("workers-2"),
+                pool_name_from_node_name("gpu"),
+                pool_name_from_node_name("a-b-12")
+            ],
+            ["workers", "gpu", "a-b"]
+        );
     }
 }

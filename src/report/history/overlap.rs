@@ -1,6 +1,6 @@
 //! Resolves overlapping upgrade phases for display.
 
-use crate::base::ColdSort;
+use crate::base::DynSort;
 
 /// A time interval as (start, end) in seconds.
 type Interval = (f64, f64);
@@ -8,7 +8,7 @@ type Interval = (f64, f64);
 /// The visible parts of the phases, in time order. Where phases overlap, the one that started last hides the others.
 pub(crate) fn visible_phases<P: Copy>(phases: &[(Interval, P)]) -> Vec<(Interval, P)> {
     let mut sorted = phases.to_vec();
-    sorted.cold_sort_by(|((a, _), _), ((b, _), _)| a.total_cmp(b));
+    sorted.dyn_sort_by(|((a, _), _), ((b, _), _)| a.total_cmp(b));
     let mut shown = Vec::new();
     for (index, &(stretch, phase)) in sorted.iter().enumerate() {
         let mut parts = vec![stretch];
@@ -19,7 +19,7 @@ pub(crate) fn visible_phases<P: Copy>(phases: &[(Interval, P)]) -> Vec<(Interval
         }
         shown.extend(parts.into_iter().map(|part| (part, phase)));
     }
-    shown.cold_sort_by(|((a, _), _), ((b, _), _)| a.total_cmp(b));
+    shown.dyn_sort_by(|((a, _), _), ((b, _), _)| a.total_cmp(b));
     shown
 }
 

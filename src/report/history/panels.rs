@@ -2,41 +2,42 @@
 //! requests.
 
 use super::api_clients::ClientSeries;
-use super::series::{ApiHealth, LostRequestBatch, ReadyPods, StepSeries};
-use crate::base::ColdSort;
+use super::series::{ApiHealth, LostRequestBatch, ReadyPodSeries, StepSeries};
+use crate::base::DynSort;
 use crate::report::charts::canvas::{Align, Canvas};
-use crate::report::charts::palette::{self, AXIS_LINE, BLUE, GREEN, MUTED, ORANGE, SKY, TEXT, VERMILLION};
+use crate::report::charts::palette::{
+    self, AXIS_LINE_COLOR, BLUE, GREEN, MUTED_TEXT_COLOR, ORANGE, PRIMARY_TEXT_COLOR, SKY_BLUE, VERMILLION,
+};
 use crate::report::figures::{count, length};
 use crate::report::history::lanes::Interval;
 use crate::world::messages::fact::Loss;
 
-/// Font size of labels, in pixels.
-pub(crate) const LABEL_SIZE: i32 = 14;
+pub(crate) const LABEL_FONT_SIZE_PX: i32 = 14;
 /// Font size of axis labels and notes, in pixels. All font sizes are even, because plotters rounds the half pixels of
 /// odd sizes inconsistently.
-pub(crate) const NOTE_FONT: i32 = 12;
+pub(crate) const SMALL_FONT_SIZE_PX: i32 = 12;
 /// Minimum width of a mark in pixels, so that even the shortest event is visible.
-const MIN_MARK_WIDTH: i32 = 2;
+const MIN_MARK_WIDTH_PX: i32 = 2;
 /// Width of a histogram bar of lost requests, in pixels.
-const BIN_WIDTH: i32 = 4;
+const HISTOGRAM_BIN_WIDTH_PX: i32 = 4;
 
 /// Maps simulated time to x coordinates.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Axis {
+pub(crate) struct TimeAxis {
     /// Left edge, in pixels.
     pub(crate) left: i32,
     /// Right edge, in pixels.
     pub(crate) right: i32,
     /// The time at the left edge, in seconds.
-    pub(crate) from: f64,
+    pub(crate) start_secs: f64,
     /// The time at the right edge, in seconds.
-    pub(crate) to: f64,
+    pub(crate) end_secs: f64,
 }
 
-impl Axis {
+impl TimeAxis {
     /// The x coordinate of a time, clamped to the ends of the axis.
     pub(crate) fn x_of_time(&self, seconds: f64) -> i32 {
-        let share = ((seconds - self.from) / (self.to - self.from).max(1e-9)).clamp(0.0, 1.0);
+        let share = ((seconds - self.start_secs) / (self.end_secs - self.start_secs).max(1e-9)).clamp(0.0, 1.0);
         self.left + (share * f64::from(self.width())).round() as i32
     }
 
@@ -49,7 +50,7 @@ impl Axis {
     /// the interval is outside the axis.
     pub(crate) fn pixel_span(&self, interval: Interval, min_width: i32) -> Option<(i32, i32)> {
         let (from, to) = interval;
-        if to < self.from || from > self.to {
+        if to < self.start_secs || from > self.end_secs {
             return None;
         }
         let (start, end) = (self.x_of_time(from), self.x_of_time(to));
@@ -59,7 +60,7 @@ impl Axis {
 
     /// Splits a step function into time intervals, each with its value.
     fn step_intervals<T: Copy>(&self, steps: &StepSeries<T>) -> Vec<((f64, f64), T)> {
-        let ends = steps.iter().skip(1).map(|&(at, _)| at).chain([self.to]);
+        let ends = steps.iter().skip(1).map(|&(at, _)| at).chain([self.end_secs]);
         steps.iter().zip(ends).map(|(&(at, value), end)| ((at, end), value)).collect()
     }
 }
@@ -83,26 +84,26 @@ impl PanelArea {
 }
 
 /// Draws a panel's name, with a summary below it, to the left of the axis.
-pub(crate) fn draw_labels(canvas: &mut Canvas, axis: &Axis, area: PanelArea, name: &str, note: &str) {
+pub(crate) fn draw_labels(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, name: &str, note: &str) {
     /// Pixels reserved for the tick labels of the vertical axis.
-    const TICK_LABEL_WIDTH: i32 = 40;
-    let x = axis.left - TICK_LABEL_WIDTH;
+    const TICK_LABEL_WIDTH_PX: i32 = 40;
+    let x = axis.left - TICK_LABEL_WIDTH_PX;
     let room = x - 8;
     let apart = if note.is_empty() { 0 } else { 8 };
-    let name = crate::report::charts::canvas::truncate_to(name, room, LABEL_SIZE, false);
-    canvas.text((x, area.middle() - apart), &name, LABEL_SIZE, TEXT, Align::End);
+    let name = crate::report::charts::canvas::truncate_to(name, room, LABEL_FONT_SIZE_PX, false);
+    canvas.text((x, area.middle() - apart), &name, LABEL_FONT_SIZE_PX, PRIMARY_TEXT_COLOR, Align::End);
     if !note.is_empty() {
-        let note = crate::report::charts::canvas::truncate_to(note, room, NOTE_FONT, false);
-        canvas.text((x, area.middle() + apart), &note, NOTE_FONT, MUTED, Align::End);
+        let note = crate::report::charts::canvas::truncate_to(note, room, SMALL_FONT_SIZE_PX, false);
+        canvas.text((x, area.middle() + apart), &note, SMALL_FONT_SIZE_PX, MUTED_TEXT_COLOR, Align::End);
     }
 }
 
-fn draw_tick_label(canvas: &mut Canvas, axis: &Axis, y: i32, text: &str) {
-    canvas.text((axis.left - 6, y), text, NOTE_FONT, MUTED, Align::End);
+fn draw_tick_label(canvas: &mut Canvas, axis: &TimeAxis, y: i32, text: &str) {
+    canvas.text((axis.left - 6, y), text, SMALL_FONT_SIZE_PX, MUTED_TEXT_COLOR, Align::End);
 }
 
 /// Draws etcd's failure tolerance: a band while positive, a thin warning line at zero, and red hatching without quorum.
-pub(crate) fn draw_etcd(canvas: &mut Canvas, axis: &Axis, area: PanelArea, steps: &StepSeries<i64>) {
+pub(crate) fn draw_etcd(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, steps: &StepSeries<i64>) {
     if steps.is_empty() {
         draw_labels(canvas, axis, area, "etcd", "not observed");
         return;
@@ -112,7 +113,7 @@ pub(crate) fn draw_etcd(canvas: &mut Canvas, axis: &Axis, area: PanelArea, steps
     let y = |margin: i64| area.bottom() - (i64::from(area.height) * (margin - low) / (high - low)) as i32;
     draw_labels(canvas, axis, area, "etcd failure tolerance", &etcd_note(axis, steps));
     for (stretch, margin) in axis.step_intervals(steps) {
-        let Some((x, w)) = axis.pixel_span(stretch, if margin > 0 { 1 } else { MIN_MARK_WIDTH }) else { continue };
+        let Some((x, w)) = axis.pixel_span(stretch, if margin > 0 { 1 } else { MIN_MARK_WIDTH_PX }) else { continue };
         match margin {
             1.. => {
                 canvas.fill(x, y(margin), w, y(0) - y(margin), BLUE.with_opacity(35));
@@ -126,14 +127,14 @@ pub(crate) fn draw_etcd(canvas: &mut Canvas, axis: &Axis, area: PanelArea, steps
             }
         }
     }
-    canvas.line((axis.left, y(0)), (axis.right, y(0)), AXIS_LINE);
+    canvas.line((axis.left, y(0)), (axis.right, y(0)), AXIS_LINE_COLOR);
     for margin in [low, 0, high] {
         let text = if margin > 0 { format!("+{margin}") } else { margin.to_string() };
         draw_tick_label(canvas, axis, y(margin).clamp(area.top + 5, area.bottom() - 5), &text);
     }
 }
 
-fn etcd_note(axis: &Axis, steps: &StepSeries<i64>) -> String {
+fn etcd_note(axis: &TimeAxis, steps: &StepSeries<i64>) -> String {
     let lasting = |wanted: fn(i64) -> bool| -> f64 {
         axis.step_intervals(steps).iter().filter(|(_, margin)| wanted(*margin)).map(|((from, to), _)| to - from).sum()
     };
@@ -148,9 +149,10 @@ fn etcd_note(axis: &Axis, steps: &StepSeries<i64>) -> String {
 }
 
 /// Draws API availability: green while all requests succeed, hatched while some fail, and solid red while all fail.
-pub(crate) fn draw_api(canvas: &mut Canvas, axis: &Axis, area: PanelArea, steps: &StepSeries<ApiHealth>) {
+pub(crate) fn draw_api(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, steps: &StepSeries<ApiHealth>) {
     let pieces = axis.step_intervals(steps);
-    let gone: f64 = pieces.iter().filter(|(_, api)| *api == ApiHealth::None).map(|((from, to), _)| to - from).sum();
+    let gone: f64 =
+        pieces.iter().filter(|(_, api)| *api == ApiHealth::Unavailable).map(|((from, to), _)| to - from).sum();
     let note = match (steps.is_empty(), gone > 0.0) {
         (true, _) => "not observed".to_owned(),
         (false, true) => format!("unavailable for {}", length(gone)),
@@ -159,64 +161,65 @@ pub(crate) fn draw_api(canvas: &mut Canvas, axis: &Axis, area: PanelArea, steps:
     draw_labels(canvas, axis, area, "API server", &note);
     let mut ordered = pieces;
     // Draw worse states last, so that a short outage is not painted over.
-    ordered.cold_sort_by_key(|&(_, api)| api);
+    ordered.dyn_sort_by_key(|&(_, api)| api);
     for (stretch, api) in ordered {
-        let Some((x, w)) = axis.pixel_span(stretch, if api == ApiHealth::All { 1 } else { MIN_MARK_WIDTH }) else {
+        let Some((x, w)) = axis.pixel_span(stretch, if api == ApiHealth::Available { 1 } else { MIN_MARK_WIDTH_PX })
+        else {
             continue;
         };
         match api {
-            ApiHealth::All => canvas.fill(x, area.top, w, area.height, GREEN.with_opacity(40)),
-            ApiHealth::Some => {
+            ApiHealth::Available => canvas.fill(x, area.top, w, area.height, GREEN.with_opacity(40)),
+            ApiHealth::Degraded => {
                 canvas.fill(x, area.top, w, area.height, palette::WHITE);
                 canvas.fill(x, area.top, w, area.height, ORANGE.with_opacity(55));
                 canvas.hatch(x, area.top, w, area.height, 6, ORANGE);
             }
-            ApiHealth::None => canvas.fill(x, area.top, w, area.height, VERMILLION),
+            ApiHealth::Unavailable => canvas.fill(x, area.top, w, area.height, VERMILLION),
         }
     }
 }
 
-/// Height of the row for one kind of API client, in pixels.
-pub(crate) const CLIENT_ROW: i32 = 14;
+pub(crate) const API_CLIENT_ROW_HEIGHT_PX: i32 = 14;
 
 /// Draws a thin row for each kind of API client, filled from the top by the fraction that has lost API access.
-pub(crate) fn draw_api_clients(canvas: &mut Canvas, axis: &Axis, area: PanelArea, kinds: &[ClientSeries]) {
+pub(crate) fn draw_api_clients(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, kinds: &[ClientSeries]) {
     for (row, kind) in kinds.iter().enumerate() {
-        let top = area.top + row as i32 * CLIENT_ROW;
-        let height = CLIENT_ROW - 3;
+        let top = area.top + row as i32 * API_CLIENT_ROW_HEIGHT_PX;
+        let height = API_CLIENT_ROW_HEIGHT_PX - 3;
         let pieces = axis.step_intervals(&kind.steps);
-        let inside = |(from, to): (f64, f64)| (to - from.max(axis.from)).max(0.0);
-        let cut = pieces.iter().filter(|(_, is)| is.served < is.all).map(|(stretch, _)| inside(*stretch)).sum::<f64>();
+        let inside = |(from, to): (f64, f64)| (to - from.max(axis.start_secs)).max(0.0);
+        let cut =
+            pieces.iter().filter(|(_, is)| is.served < is.total).map(|(stretch, _)| inside(*stretch)).sum::<f64>();
         let note = if cut > 0.0 { format!("API gaps {}", length(cut)) } else { "connected".to_owned() };
         let words = crate::report::charts::canvas::truncate_to(
             &format!("{}: {note}", kind.name),
             axis.left - 14,
-            NOTE_FONT,
+            SMALL_FONT_SIZE_PX,
             false,
         );
-        canvas.text((axis.left - 6, top + height / 2), &words, NOTE_FONT, MUTED, Align::End);
+        canvas.text((axis.left - 6, top + height / 2), &words, SMALL_FONT_SIZE_PX, MUTED_TEXT_COLOR, Align::End);
         canvas.fill(axis.left, top, axis.width(), height, GREEN.with_opacity(40));
-        for (stretch, is) in pieces.into_iter().filter(|(_, is)| is.served < is.all) {
-            let Some((x, w)) = axis.pixel_span(stretch, MIN_MARK_WIDTH) else { continue };
-            let part = i64::from(height) * i64::from(is.all - is.served) / i64::from(is.all.max(1));
+        for (stretch, is) in pieces.into_iter().filter(|(_, is)| is.served < is.total) {
+            let Some((x, w)) = axis.pixel_span(stretch, MIN_MARK_WIDTH_PX) else { continue };
+            let part = i64::from(height) * i64::from(is.total - is.served) / i64::from(is.total.max(1));
             let ink = if is.served == 0 { VERMILLION } else { ORANGE };
-            canvas.fill(x, top, w, (part as i32).max(MIN_MARK_WIDTH), ink);
+            canvas.fill(x, top, w, (part as i32).max(MIN_MARK_WIDTH_PX), ink);
         }
     }
 }
 
 /// Draws a workload's ready pods over time.
-pub(crate) fn draw_ready_pods(canvas: &mut Canvas, axis: &Axis, area: PanelArea, app: &ReadyPods) {
-    let note = format!("minimum {} of {}", app.fewest, app.most);
+pub(crate) fn draw_ready_pods(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, app: &ReadyPodSeries) {
+    let note = format!("minimum {} of {}", app.min_ready, app.max_ready);
     draw_labels(canvas, axis, area, &format!("{}: ready pods", app.app), &note);
-    let most = app.most.max(1);
+    let most = app.max_ready.max(1);
     let y = |pods: i64| area.bottom() - (i64::from(area.height - 3) * pods / most) as i32;
     let mut line = Vec::new();
     for (stretch, pods) in axis.step_intervals(&app.steps) {
-        // Time with no ready pods must be visible however short it is. Other intervals must not overlap, or they look
-        // darker.
-        let Some((x, w)) = axis.pixel_span(stretch, if pods == 0 { MIN_MARK_WIDTH } else { 0 }) else { continue };
-        let ink = if pods == 0 { VERMILLION } else { SKY.with_opacity(45) };
+        // Periods with no ready pods get a minimum width, so that they are always visible. Other periods do not,
+        // because overlapping translucent bars would look darker.
+        let Some((x, w)) = axis.pixel_span(stretch, if pods == 0 { MIN_MARK_WIDTH_PX } else { 0 }) else { continue };
+        let ink = if pods == 0 { VERMILLION } else { SKY_BLUE.with_opacity(45) };
         let top = y(pods).min(area.bottom() - 2);
         canvas.fill(x, top, w, area.bottom() - top, ink);
         line.extend([(x, y(pods)), (x + w, y(pods))]);
@@ -232,26 +235,26 @@ pub(crate) fn draw_ready_pods(canvas: &mut Canvas, axis: &Axis, area: PanelArea,
 pub(crate) struct RequestSeries<'a> {
     /// Requests per second over time.
     pub(crate) rates: &'a StepSeries<f64>,
-    /// Lost requests.
-    pub(crate) marks: &'a [LostRequestBatch],
+    /// The batches of lost requests to plot.
+    pub(crate) lost_requests: &'a [LostRequestBatch],
     /// The intervals in which requests were at risk of being dropped.
-    pub(crate) exposed: &'a [(f64, f64)],
+    pub(crate) at_risk_intervals: &'a [(f64, f64)],
 }
 
 /// Draws requests per second by outcome, with a strip below for the time at risk. The axis is logarithmic, so that one
 /// lost request among thousands is visible.
-pub(crate) fn draw_requests(canvas: &mut Canvas, axis: &Axis, area: PanelArea, series: &RequestSeries<'_>) {
-    let (marks, exposed) = (series.marks, series.exposed);
+pub(crate) fn draw_requests(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, series: &RequestSeries<'_>) {
+    let (marks, exposed) = (series.lost_requests, series.at_risk_intervals);
     /// Height of the strip that shows the time at risk, in pixels.
-    const STRIP_HEIGHT: i32 = 8;
-    let bars = PanelArea { top: area.top, height: area.height - STRIP_HEIGHT - 4 };
+    const AT_RISK_STRIP_HEIGHT_PX: i32 = 8;
+    let bars = PanelArea { top: area.top, height: area.height - AT_RISK_STRIP_HEIGHT_PX - 4 };
     let total: u64 = marks.iter().map(|mark| mark.count).sum();
     let time: f64 = exposed.iter().map(|(from, to)| to - from).sum();
     let lost = if total == 0 { "none lost".to_owned() } else { format!("{} lost", count(total)) };
     let note = if time > 0.0 { format!("{lost}, at risk {}", length(time)) } else { lost };
     draw_labels(canvas, axis, area, "requests per second", &note);
     let bins = bin_losses(axis, marks);
-    let second = f64::from(axis.width()) / (axis.to - axis.from) / f64::from(BIN_WIDTH);
+    let second = f64::from(axis.width()) / (axis.end_secs - axis.start_secs) / f64::from(HISTOGRAM_BIN_WIDTH_PX);
     let lost_most = bins.iter().map(|bin| bin.iter().sum::<f64>() * second).fold(0.0, f64::max);
     let top = series.rates.iter().map(|(_, rate)| *rate).fold(lost_most, f64::max).max(1.0);
     let up = |rate: f64| (libm::log1p(rate) / libm::log1p(top) * f64::from(bars.height - 4)).round() as i32;
@@ -263,43 +266,55 @@ pub(crate) fn draw_requests(canvas: &mut Canvas, axis: &Axis, area: PanelArea, s
     }
     draw_tick_label(canvas, axis, bars.top + 5, &count(top.round() as u64));
     draw_tick_label(canvas, axis, bars.bottom() - 5, "0");
-    // Label the middle of the logarithmic axis. Otherwise a few losses would look like half of all requests.
+    // Label the middle of the logarithmic axis, so that a few lost requests do not look like half of all requests.
     let powers = (0..10).map(|power| 10_u64.pow(power));
     let middle = powers.min_by_key(|rate| (up(*rate as f64) - bars.height / 2).abs()).unwrap_or(1);
     if (16..=bars.height - 16).contains(&up(middle as f64)) {
         let y = bars.bottom() - up(middle as f64);
         draw_tick_label(canvas, axis, y, &count(middle));
-        canvas.line((axis.left, y), (axis.left + 6, y), MUTED);
+        canvas.line((axis.left, y), (axis.left + 6, y), MUTED_TEXT_COLOR);
     }
     for &stretch in exposed {
-        if let Some((x, w)) = axis.pixel_span(stretch, MIN_MARK_WIDTH) {
-            canvas.fill(x, area.bottom() - STRIP_HEIGHT, w, STRIP_HEIGHT, VERMILLION.with_opacity(70));
+        if let Some((x, w)) = axis.pixel_span(stretch, MIN_MARK_WIDTH_PX) {
+            canvas.fill(
+                x,
+                area.bottom() - AT_RISK_STRIP_HEIGHT_PX,
+                w,
+                AT_RISK_STRIP_HEIGHT_PX,
+                VERMILLION.with_opacity(70),
+            );
         }
     }
-    canvas.line((axis.left, bars.bottom()), (axis.right, bars.bottom()), AXIS_LINE);
+    canvas.line((axis.left, bars.bottom()), (axis.right, bars.bottom()), AXIS_LINE_COLOR);
     if total == 0 {
         let words = if time > 0.0 { "no requests lost, but some were at risk" } else { "no requests lost" };
-        canvas.text(((axis.left + axis.right) / 2, bars.middle()), words, LABEL_SIZE, MUTED, Align::Middle);
+        canvas.text(
+            ((axis.left + axis.right) / 2, bars.middle()),
+            words,
+            LABEL_FONT_SIZE_PX,
+            MUTED_TEXT_COLOR,
+            Align::Middle,
+        );
         return;
     }
     for (index, bin) in bins.iter().enumerate() {
-        let x = axis.left + index as i32 * BIN_WIDTH;
+        let x = axis.left + index as i32 * HISTOGRAM_BIN_WIDTH_PX;
         let (mut y, all) = (bars.bottom(), bin.iter().sum::<f64>().max(f64::MIN_POSITIVE));
         for (loss, &lost) in Loss::ALL.iter().zip(bin) {
             let height = (lost / all * f64::from(up(all * second).max(3))).round() as i32;
             let height = if lost > 0.0 { height.max(2) } else { 0 };
             y -= height;
-            canvas.fill(x, y, BIN_WIDTH.min(axis.right - x), height, palette::loss_color(*loss));
+            canvas.fill(x, y, HISTOGRAM_BIN_WIDTH_PX.min(axis.right - x), height, palette::loss_color(*loss));
         }
     }
 }
 
 /// Counts lost requests by histogram bar and cause. Losses that span several bars are spread evenly over them.
-fn bin_losses(axis: &Axis, marks: &[LostRequestBatch]) -> Vec<[f64; Loss::ALL.len()]> {
-    let mut bins = vec![[0.0; Loss::ALL.len()]; (axis.width() / BIN_WIDTH).max(1) as usize];
+fn bin_losses(axis: &TimeAxis, loss_batches: &[LostRequestBatch]) -> Vec<[f64; Loss::ALL.len()]> {
+    let mut bins = vec![[0.0; Loss::ALL.len()]; (axis.width() / HISTOGRAM_BIN_WIDTH_PX).max(1) as usize];
     let last = bins.len() - 1;
-    let bin = |seconds: f64| (((axis.x_of_time(seconds) - axis.left) / BIN_WIDTH) as usize).min(last);
-    for mark in marks {
+    let bin = |seconds: f64| (((axis.x_of_time(seconds) - axis.left) / HISTOGRAM_BIN_WIDTH_PX) as usize).min(last);
+    for mark in loss_batches {
         let cause = Loss::ALL.iter().position(|&loss| loss == mark.loss).unwrap_or_default();
         let (first, end) = (bin(mark.from), bin(mark.to));
         for slot in &mut bins[first..=end] {
@@ -313,14 +328,14 @@ fn bin_losses(axis: &Axis, marks: &[LostRequestBatch]) -> Vec<[f64; Loss::ALL.le
 mod tests {
     use super::*;
 
-    const AXIS: Axis = Axis { left: 100, right: 1100, from: 0.0, to: 1000.0 };
+    const TEST_TIME_AXIS: TimeAxis = TimeAxis { left: 100, right: 1100, start_secs: 0.0, end_secs: 1000.0 };
 
     #[test]
     fn intervals_get_a_minimum_width_and_are_clipped_to_the_axis() {
-        assert_eq!(AXIS.pixel_span((10.0, 10.001), 2), Some((110, 2)));
-        assert_eq!(AXIS.pixel_span((1000.0, 1000.0), 2), Some((1098, 2)));
-        assert_eq!(AXIS.pixel_span((-5.0, 2000.0), 2), Some((100, 1000)));
-        assert_eq!(AXIS.pixel_span((1001.0, 1002.0), 2), None);
+        assert_eq!(TEST_TIME_AXIS.pixel_span((10.0, 10.001), 2), Some((110, 2)));
+        assert_eq!(TEST_TIME_AXIS.pixel_span((1000.0, 1000.0), 2), Some((1098, 2)));
+        assert_eq!(TEST_TIME_AXIS.pixel_span((-5.0, 2000.0), 2), Some((100, 1000)));
+        assert_eq!(TEST_TIME_AXIS.pixel_span((1001.0, 1002.0), 2), None);
     }
 
     #[test]
@@ -329,7 +344,7 @@ mod tests {
             LostRequestBatch { from: 5.0, to: 300.0, loss: Loss::Refused, count: 31 },
             LostRequestBatch { from: 990.0, to: 1000.0, loss: Loss::NoTarget, count: 7 },
         ];
-        let total: f64 = bin_losses(&AXIS, &marks).iter().flatten().sum();
+        let total: f64 = bin_losses(&TEST_TIME_AXIS, &marks).iter().flatten().sum();
         assert!((total - 38.0).abs() < 1e-9, "{total}");
     }
 }

@@ -1,23 +1,28 @@
 //! Draws the timeline's lanes: one row for each node, or one area chart for each node pool if there are too many nodes.
 
-use super::lanes::{Interval, Lane};
-use super::panels::{Axis, NOTE_FONT, PanelArea, draw_labels};
+use super::lanes::{Interval, TimelineLane};
+use super::panels::{PanelArea, SMALL_FONT_SIZE_PX, TimeAxis, draw_labels};
 use crate::base::Version;
 use crate::report::charts::canvas::{Align, Canvas, text_width, truncate_to};
-use crate::report::charts::palette::{self, AXIS_LINE, MUTED, PHASES, TEXT, WHITE};
+use crate::report::charts::palette::{
+    self, AXIS_LINE_COLOR, MUTED_TEXT_COLOR, PHASES_IN_LEGEND_ORDER, PRIMARY_TEXT_COLOR, WHITE,
+};
 use crate::world::messages::fact::StepPhase;
 
-/// Minimum height of a row, in pixels.
-pub(crate) const MIN_HEIGHT: i32 = 16;
-/// Maximum height of a row, in pixels.
-pub(crate) const MAX_HEIGHT: i32 = 36;
-/// Minimum width of an upgrade phase, in pixels.
-const MIN_WIDTH: i32 = 1;
+pub(crate) const MIN_ROW_HEIGHT_PX: i32 = 16;
+pub(crate) const MAX_ROW_HEIGHT_PX: i32 = 36;
+const MIN_PHASE_WIDTH_PX: i32 = 1;
 /// Upper bound on the floating-point error in a sum of node counts.
-const ROUNDING_ERROR: f64 = 1e-6;
+const FLOAT_ROUNDING_TOLERANCE: f64 = 1e-6;
 
 /// Draws one row for each lane.
-pub(crate) fn draw_nodes(canvas: &mut Canvas, axis: &Axis, area: PanelArea, lanes: &[Lane], versions: &[Version]) {
+pub(crate) fn draw_nodes(
+    canvas: &mut Canvas,
+    axis: &TimeAxis,
+    area: PanelArea,
+    lanes: &[TimelineLane],
+    versions: &[Version],
+) {
     let step = area.height / (lanes.len() as i32).max(1);
     for (index, lane) in lanes.iter().enumerate() {
         let row = PanelArea { top: area.top + index as i32 * step, height: (step - step / 6).max(3) };
@@ -25,25 +30,25 @@ pub(crate) fn draw_nodes(canvas: &mut Canvas, axis: &Axis, area: PanelArea, lane
     }
 }
 
-fn draw_node(canvas: &mut Canvas, axis: &Axis, row: PanelArea, lane: &Lane, versions: &[Version]) {
+fn draw_node(canvas: &mut Canvas, axis: &TimeAxis, row: PanelArea, lane: &TimelineLane, versions: &[Version]) {
     let middle = row.top + row.height / 2;
-    let name = truncate_to(&lane.label, axis.left - 16, super::panels::LABEL_SIZE, false);
-    canvas.text((axis.left - 8, middle), &name, super::panels::LABEL_SIZE, TEXT, Align::End);
-    canvas.line((axis.left, middle), (axis.right - 1, middle), AXIS_LINE);
-    for &(life, version) in &lane.lives {
-        if let Some((x, w)) = axis.pixel_span(life, MIN_WIDTH) {
+    let name = truncate_to(&lane.label, axis.left - 16, super::panels::LABEL_FONT_SIZE_PX, false);
+    canvas.text((axis.left - 8, middle), &name, super::panels::LABEL_FONT_SIZE_PX, PRIMARY_TEXT_COLOR, Align::End);
+    canvas.line((axis.left, middle), (axis.right - 1, middle), AXIS_LINE_COLOR);
+    for &(life, version) in &lane.instance_lifetimes {
+        if let Some((x, w)) = axis.pixel_span(life, MIN_PHASE_WIDTH_PX) {
             canvas.fill(x, row.top, w, row.height, version_color(version, versions));
         }
     }
     for &stretch in &lane.unready {
-        if let Some((x, w)) = axis.pixel_span(stretch, MIN_WIDTH) {
-            canvas.fill(x, row.top + row.height - 3, w, 3, TEXT);
+        if let Some((x, w)) = axis.pixel_span(stretch, MIN_PHASE_WIDTH_PX) {
+            canvas.fill(x, row.top + row.height - 3, w, 3, PRIMARY_TEXT_COLOR);
         }
     }
     // Phases leave a strip at the bottom uncovered, so that the node's version and readiness stay visible.
     let rim = (row.height / 7).clamp(1, 4);
     for &(stretch, phase) in &lane.phases {
-        if let Some((x, w)) = axis.pixel_span(stretch, MIN_WIDTH) {
+        if let Some((x, w)) = axis.pixel_span(stretch, MIN_PHASE_WIDTH_PX) {
             canvas.fill(x, row.top, w, row.height - rim, palette::phase_color(phase));
         }
     }
@@ -52,24 +57,36 @@ fn draw_node(canvas: &mut Canvas, axis: &Axis, row: PanelArea, lane: &Lane, vers
 }
 
 /// Labels the upgrade phases that are wide enough for their name.
-fn draw_phase_names(canvas: &mut Canvas, axis: &Axis, row: PanelArea, rim: i32, lane: &Lane) {
+fn draw_phase_names(
+    canvas: &mut Canvas,
+    axis: &TimeAxis,
+    row: PanelArea,
+    bottom_strip_height: i32,
+    lane: &TimelineLane,
+) {
     for &(stretch, phase) in &lane.phases {
-        let Some((x, w)) = axis.pixel_span(stretch, MIN_WIDTH) else { continue };
-        if row.height >= MIN_HEIGHT - 2 && text_width(phase.name(), NOTE_FONT, false) + 6 <= w {
-            let ink = if palette::phase_is_dark(phase) { WHITE } else { TEXT };
-            canvas.text((x + w / 2, row.top + (row.height - rim) / 2), phase.name(), NOTE_FONT, ink, Align::Middle);
+        let Some((x, w)) = axis.pixel_span(stretch, MIN_PHASE_WIDTH_PX) else { continue };
+        if row.height >= MIN_ROW_HEIGHT_PX - 2 && text_width(phase.name(), SMALL_FONT_SIZE_PX, false) + 6 <= w {
+            let ink = if palette::phase_is_dark(phase) { WHITE } else { PRIMARY_TEXT_COLOR };
+            canvas.text(
+                (x + w / 2, row.top + (row.height - bottom_strip_height) / 2),
+                phase.name(),
+                SMALL_FONT_SIZE_PX,
+                ink,
+                Align::Middle,
+            );
         }
     }
 }
 
 /// Labels each instance with its Kubernetes version, in its longest interval without an upgrade phase.
-fn draw_version_names(canvas: &mut Canvas, axis: &Axis, row: PanelArea, lane: &Lane) {
-    if row.height < MIN_HEIGHT - 2 {
+fn draw_version_names(canvas: &mut Canvas, axis: &TimeAxis, row: PanelArea, lane: &TimelineLane) {
+    if row.height < MIN_ROW_HEIGHT_PX - 2 {
         return;
     }
-    for &(life, version) in &lane.lives {
+    for &(life, version) in &lane.instance_lifetimes {
         let mut free: Option<(f64, f64)> = None;
-        let mut at = life.0.max(axis.from);
+        let mut at = life.0.max(axis.start_secs);
         let busy = lane.phases.iter().map(|&(stretch, _)| stretch).filter(|&(_, to)| to > life.0);
         for (from, to) in busy.chain([(life.1, life.1)]) {
             let gap = (at, from.min(life.1));
@@ -78,12 +95,19 @@ fn draw_version_names(canvas: &mut Canvas, axis: &Axis, row: PanelArea, lane: &L
             }
             at = at.max(to);
         }
-        let Some((x, w)) = free.filter(|gap| gap.1 > gap.0).and_then(|gap| axis.pixel_span(gap, MIN_WIDTH)) else {
+        let Some((x, w)) = free.filter(|gap| gap.1 > gap.0).and_then(|gap| axis.pixel_span(gap, MIN_PHASE_WIDTH_PX))
+        else {
             continue;
         };
         let text = version.to_string();
-        if text_width(&text, NOTE_FONT, false) + 8 <= w {
-            canvas.text((x + w / 2, row.top + row.height / 2), &text, NOTE_FONT, TEXT, Align::Middle);
+        if text_width(&text, SMALL_FONT_SIZE_PX, false) + 8 <= w {
+            canvas.text(
+                (x + w / 2, row.top + row.height / 2),
+                &text,
+                SMALL_FONT_SIZE_PX,
+                PRIMARY_TEXT_COLOR,
+                Align::Middle,
+            );
         }
     }
 }
@@ -97,17 +121,18 @@ pub(crate) fn version_color(version: Version, versions: &[Version]) -> palette::
 /// Draws a node pool as areas: above, the Ready nodes by version and the other nodes; below, the nodes in each phase.
 pub(crate) fn draw_pool(
     canvas: &mut Canvas,
-    axis: &Axis,
+    axis: &TimeAxis,
     area: PanelArea,
     name: &str,
-    lanes: &[&Lane],
+    lanes: &[&TimelineLane],
     versions: &[Version],
 ) {
     /// Width of a column, in pixels. Each column shows the mean count over its time interval.
-    const COLUMN_WIDTH: i32 = 3;
-    let bins = (axis.width() / COLUMN_WIDTH).max(1);
-    let seconds = (axis.to - axis.from) / f64::from(bins);
-    let (mut by_version, mut by_phase) = (AreaChart::new(bins, versions.len() + 1), AreaChart::new(bins, PHASES.len()));
+    const AREA_CHART_COLUMN_WIDTH_PX: i32 = 3;
+    let bins = (axis.width() / AREA_CHART_COLUMN_WIDTH_PX).max(1);
+    let seconds = (axis.end_secs - axis.start_secs) / f64::from(bins);
+    let (mut by_version, mut by_phase) =
+        (AreaChart::new(bins, versions.len() + 1), AreaChart::new(bins, PHASES_IN_LEGEND_ORDER.len()));
     for lane in lanes {
         lane.unready.iter().for_each(|stretch| by_version.count_node_during(axis, seconds, *stretch, versions.len()));
         for &(life, version) in &lane.ready {
@@ -115,7 +140,7 @@ pub(crate) fn draw_pool(
             by_version.count_node_during(axis, seconds, life, series);
         }
         for &(stretch, phase) in &lane.phases {
-            let series = PHASES.iter().position(|&other| other == phase).unwrap_or_default();
+            let series = PHASES_IN_LEGEND_ORDER.iter().position(|&other| other == phase).unwrap_or_default();
             by_phase.count_node_during(axis, seconds, stretch, series);
         }
     }
@@ -125,66 +150,73 @@ pub(crate) fn draw_pool(
     let below = PanelArea { top: above.top + above.height + 10, height: area.height - above.height - 10 };
     draw_labels(canvas, axis, above, name, "Ready nodes by version");
     let inks: Vec<palette::Rgba> =
-        versions.iter().map(|version| version_color(*version, versions)).chain([TEXT]).collect();
+        versions.iter().map(|version| version_color(*version, versions)).chain([PRIMARY_TEXT_COLOR]).collect();
     by_version.draw(
         canvas,
         axis,
         above,
-        COLUMN_WIDTH,
-        (by_version.max_total() - ROUNDING_ERROR).ceil().max(1.0),
+        AREA_CHART_COLUMN_WIDTH_PX,
+        (by_version.max_total() - FLOAT_ROUNDING_TOLERANCE).ceil().max(1.0),
         &inks,
     );
     if most <= 0.0 {
         return;
     }
-    let most = (most - ROUNDING_ERROR).max(1.0);
+    let most = (most - FLOAT_ROUNDING_TOLERANCE).max(1.0);
     draw_labels(canvas, axis, below, "nodes in progress", &format!("at most {} at once", most.ceil() as u64));
-    by_phase.draw(canvas, axis, below, COLUMN_WIDTH, most, &PHASES.map(palette::phase_color));
+    by_phase.draw(
+        canvas,
+        axis,
+        below,
+        AREA_CHART_COLUMN_WIDTH_PX,
+        most,
+        &PHASES_IN_LEGEND_ORDER.map(palette::phase_color),
+    );
 }
 
 /// Mean node counts by column and series, for a stacked area chart.
 struct AreaChart {
-    series: usize,
-    cells: Vec<f64>,
+    series_count: usize,
+    mean_node_counts: Vec<f64>,
 }
 
 impl AreaChart {
     fn new(columns: i32, series: usize) -> AreaChart {
-        AreaChart { series: series.max(1), cells: vec![0.0; columns.max(1) as usize * series.max(1)] }
+        AreaChart { series_count: series.max(1), mean_node_counts: vec![0.0; columns.max(1) as usize * series.max(1)] }
     }
 
     /// Counts one node in `series` during `interval`. Each column spans `column_secs`.
-    fn count_node_during(&mut self, axis: &Axis, column_secs: f64, interval: Interval, series: usize) {
+    fn count_node_during(&mut self, axis: &TimeAxis, column_secs: f64, interval: Interval, series: usize) {
         let (from, to) = interval;
-        let columns = self.cells.len() / self.series;
-        let first = (((from - axis.from) / column_secs).max(0.0) as usize).min(columns);
-        let last = (((to - axis.from) / column_secs).max(0.0).ceil() as usize).min(columns);
+        let columns = self.mean_node_counts.len() / self.series_count;
+        let first = (((from - axis.start_secs) / column_secs).max(0.0) as usize).min(columns);
+        let last = (((to - axis.start_secs) / column_secs).max(0.0).ceil() as usize).min(columns);
         for column in first..last {
-            let start = axis.from + column_secs * column as f64;
+            let start = axis.start_secs + column_secs * column as f64;
             let shared = (to.min(start + column_secs) - from.max(start)).max(0.0);
-            self.cells[column * self.series + series] += shared / column_secs;
+            self.mean_node_counts[column * self.series_count + series] += shared / column_secs;
         }
     }
 
     fn max_total(&self) -> f64 {
-        self.cells.chunks(self.series).map(|column| column.iter().sum::<f64>()).fold(0.0, f64::max)
+        self.mean_node_counts.chunks(self.series_count).map(|column| column.iter().sum::<f64>()).fold(0.0, f64::max)
     }
 
     /// Draws the stacked areas, merging adjacent columns of equal shape into one rectangle.
     fn draw(
         &self,
         canvas: &mut Canvas,
-        axis: &Axis,
+        axis: &TimeAxis,
         area: PanelArea,
         width: i32,
         axis_max: f64,
         series_colors: &[palette::Rgba],
     ) {
         let bottom = area.top + area.height;
-        canvas.fill(axis.left, area.top, axis.width(), area.height, palette::PANEL_FILL);
+        canvas.fill(axis.left, area.top, axis.width(), area.height, palette::PANEL_BACKGROUND_COLOR);
         let tops = |column: usize| -> Vec<i32> {
             let mut sum = 0.0;
-            let cells = &self.cells[column * self.series..(column + 1) * self.series];
+            let cells = &self.mean_node_counts[column * self.series_count..(column + 1) * self.series_count];
             cells
                 .iter()
                 .map(|n| {
@@ -193,7 +225,7 @@ impl AreaChart {
                 })
                 .collect()
         };
-        let columns = self.cells.len() / self.series;
+        let columns = self.mean_node_counts.len() / self.series_count;
         let mut start = 0;
         while start < columns {
             let shape = tops(start);
@@ -207,14 +239,20 @@ impl AreaChart {
             }
             start = end;
         }
-        canvas.text((axis.left - 6, area.top + 5), &(axis_max.ceil() as u64).to_string(), NOTE_FONT, MUTED, Align::End);
-        canvas.text((axis.left - 6, bottom - 5), "0", NOTE_FONT, MUTED, Align::End);
-        canvas.line((axis.left, bottom), (axis.right, bottom), AXIS_LINE);
+        canvas.text(
+            (axis.left - 6, area.top + 5),
+            &(axis_max.ceil() as u64).to_string(),
+            SMALL_FONT_SIZE_PX,
+            MUTED_TEXT_COLOR,
+            Align::End,
+        );
+        canvas.text((axis.left - 6, bottom - 5), "0", SMALL_FONT_SIZE_PX, MUTED_TEXT_COLOR, Align::End);
+        canvas.line((axis.left, bottom), (axis.right, bottom), AXIS_LINE_COLOR);
     }
 }
 
 /// The upgrade phases that occur in the lanes, in the order of the legend.
-pub(crate) fn phases_used(lanes: &[Lane]) -> Vec<StepPhase> {
+pub(crate) fn phases_used(lanes: &[TimelineLane]) -> Vec<StepPhase> {
     let used = |phase: &StepPhase| lanes.iter().any(|lane| lane.phases.iter().any(|(_, other)| other == phase));
-    PHASES.into_iter().filter(used).collect()
+    PHASES_IN_LEGEND_ORDER.into_iter().filter(used).collect()
 }

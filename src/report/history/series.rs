@@ -15,11 +15,11 @@ pub(crate) type StepSeries<T> = Vec<(f64, T)>;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ApiHealth {
     /// Every API server in rotation responds.
-    All,
+    Available,
     /// Some API servers in rotation do not respond.
-    Some,
+    Degraded,
     /// No API server responds.
-    None,
+    Unavailable,
 }
 
 /// The clients' total request rate over time, in requests per second.
@@ -30,7 +30,7 @@ pub(crate) fn request_rates(trace: &Trace) -> StepSeries<f64> {
 /// A batch of requests that were lost for the same cause.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct LostRequestBatch {
-    /// When the first request was sent, in seconds.
+    /// When the first request of this batch was sent, in seconds.
     pub(crate) from: f64,
     /// When the last request was lost, in seconds.
     pub(crate) to: f64,
@@ -42,15 +42,15 @@ pub(crate) struct LostRequestBatch {
 
 /// The number of a workload's pods that are Ready and not terminating, over time.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct ReadyPods {
+pub(crate) struct ReadyPodSeries {
     /// The workload's name.
     pub(crate) app: String,
-    /// The count after each change.
+    /// The number of ready pods after each change.
     pub(crate) steps: StepSeries<i64>,
-    /// The highest count.
-    pub(crate) most: i64,
-    /// The lowest count from the `since` time on.
-    pub(crate) fewest: i64,
+    /// The highest number of ready pods during the run.
+    pub(crate) max_ready: i64,
+    /// The lowest number of ready pods, ignoring the time before the `since` argument of `ready_pods`.
+    pub(crate) min_ready: i64,
 }
 
 /// etcd's failure tolerance over time: the voting members that are up, minus the quorum. Empty if the trace has no
@@ -75,12 +75,12 @@ pub(crate) fn api_health(trace: &Trace) -> StepSeries<ApiHealth> {
     for record in &trace.records {
         let Fact::ApiServes { answering, in_rotation } = record.fact else { continue };
         if steps.is_empty() && record.at > Time::ZERO {
-            steps.push((0.0, ApiHealth::All));
+            steps.push((0.0, ApiHealth::Available));
         }
         let state = match (answering, in_rotation) {
-            (0, _) => ApiHealth::None,
-            (answering, all) if answering < all => ApiHealth::Some,
-            _ => ApiHealth::All,
+            (0, _) => ApiHealth::Unavailable,
+            (answering, all) if answering < all => ApiHealth::Degraded,
+            _ => ApiHealth::Available,
         };
         push_step(&mut steps, record.at, state);
     }
@@ -88,7 +88,7 @@ pub(crate) fn api_health(trace: &Trace) -> StepSeries<ApiHealth> {
 }
 
 /// The ready pods of each workload over time. The minimum ignores the time before `since`.
-pub(crate) fn ready_pods(trace: &Trace, since: f64) -> Vec<ReadyPods> {
+pub(crate) fn ready_pods(trace: &Trace, since: f64) -> Vec<ReadyPodSeries> {
     let names = &trace.names;
     let mut is_ready = ready_at_start(trace);
     let mut deleting = vec![false; is_ready.len()];
@@ -111,7 +111,7 @@ pub(crate) fn ready_pods(trace: &Trace, since: f64) -> Vec<ReadyPods> {
     let summed = |(app, steps): (usize, StepSeries<i64>)| {
         let most = steps.iter().map(|&(_, n)| n).max().unwrap_or_default();
         let fewest = min_value_since(&steps, since);
-        ReadyPods { app: names.apps[AppId::from_index(app)].clone(), steps, most, fewest }
+        ReadyPodSeries { app: names.apps[AppId::from_index(app)].clone(), steps, max_ready: most, min_ready: fewest }
     };
     steps.into_iter().enumerate().map(summed).collect()
 }
@@ -206,7 +206,7 @@ mod tests {
     use crate::observe::trace::Record;
     use crate::report::tests::fixtures;
 
-    fn trace(facts: &[(u64, Fact)]) -> Trace {
+    fn trace_from_events(facts: &[(u64, Fact)]) -> Trace {
         let mut trace = Trace { end: Time::ZERO + Span::secs(100), ..Trace::default() };
         for &(at, fact) in facts {
             trace.records.push(Record { at: Time::ZERO + Span::secs(at), event: 0, fact });
@@ -217,15 +217,15 @@ mod tests {
     #[test]
     fn etcd_failure_tolerance_is_members_up_minus_quorum() {
         let up = |up| Fact::QuorumIs { up, voters: 3 };
-        let margin = etcd_tolerance(&trace(&[(10, up(2)), (20, up(1)), (30, up(3))]));
+        let margin = etcd_tolerance(&trace_from_events(&[(10, up(2)), (20, up(1)), (30, up(3))]));
         assert_eq!(margin, [(0.0, 1), (10.0, 0), (20.0, -1), (30.0, 1)]);
-        assert_eq!(etcd_tolerance(&trace(&[])), []);
+        assert_eq!(etcd_tolerance(&trace_from_events(&[])), []);
     }
 
     #[test]
     fn overlapping_at_risk_intervals_are_merged() {
         let (group, pod, loss) = (GroupId(0), None, Loss::Refused);
-        let spans = at_risk_intervals(&trace(&[
+        let spans = at_risk_intervals(&trace_from_events(&[
             (10, Fact::ExposureBegan { group, pod, loss }),
             (12, Fact::Exposed { group, pod, loss, lasting: Span::secs(4) }),
             (20, Fact::ExposureEnded { group, pod, loss }),
@@ -238,13 +238,13 @@ mod tests {
     fn terminating_pods_do_not_count_as_ready() {
         let trace = fixtures::small_trace();
         let web = &ready_pods(&trace, 0.0)[0];
-        assert_eq!((web.app.as_str(), web.most, web.fewest), ("web", 6, 4));
+        assert_eq!((web.app.as_str(), web.max_ready, web.min_ready), ("web", 6, 4));
     }
 
     #[test]
-    fn an_api_without_a_server_that_answers_is_unavailable() {
+    fn api_is_unavailable_when_no_api_server_responds() {
         let serves = |answering, in_rotation| Fact::ApiServes { answering, in_rotation };
-        let states = api_health(&trace(&[
+        let states = api_health(&trace_from_events(&[
             (0, serves(3, 3)),
             (5, serves(2, 3)),
             (6, serves(2, 2)),
@@ -253,7 +253,12 @@ mod tests {
         ]));
         assert_eq!(
             states,
-            [(0.0, ApiHealth::All), (5.0, ApiHealth::Some), (6.0, ApiHealth::All), (7.0, ApiHealth::None)]
+            [
+                (0.0, ApiHealth::Available),
+                (5.0, ApiHealth::Degraded),
+                (6.0, ApiHealth::Available),
+                (7.0, ApiHealth::Unavailable)
+            ]
         );
     }
 }

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use serde_json::{Value as Json, json};
 
 use super::events::is_etcd_event;
-use crate::base::{ColdSort, Id};
+use crate::base::{DynSort, Id};
 use crate::observe::trace::{Record, Trace};
-use crate::report::charts::palette::PHASES;
+use crate::report::charts::palette::PHASES_IN_LEGEND_ORDER;
 use crate::report::history::api_clients::{self, ClientSeries};
 use crate::report::history::series;
 use crate::world::ids::{AppId, NodeId, PodId};
@@ -18,27 +18,27 @@ use crate::world::store::{Endpoint, NodeReady};
 use crate::world::tables::watch::ClientKind;
 
 /// The maximum number of samples in a run for counts and other frequently changing values.
-const SAMPLES_MAX: f64 = 2_000.0;
+const MAX_SAMPLES_PER_SERIES: f64 = 2_000.0;
 
-/// Pod lifecycle states. The numbers must match the script.
-const PENDING: u8 = 1;
-const BOUND: u8 = 2;
-const STARTED: u8 = 3;
-const READY: u8 = 4;
-const UNREADY: u8 = 5;
-const DELETING: u8 = 6;
-const SIGTERM: u8 = 7;
-const SILENT: u8 = 8;
-const GONE: u8 = 9;
+/// Pod lifecycle states. The numbers must match those in the replay page's JavaScript.
+const POD_STATE_PENDING: u8 = 1;
+const POD_STATE_SCHEDULED: u8 = 2;
+const POD_STATE_STARTED: u8 = 3;
+const POD_STATE_READY: u8 = 4;
+const POD_STATE_UNREADY: u8 = 5;
+const POD_STATE_DELETING: u8 = 6;
+const POD_STATE_SIGTERM_RECEIVED: u8 = 7;
+const POD_STATE_STOPPED: u8 = 8;
+const POD_STATE_REMOVED: u8 = 9;
 
 /// Rounds a time in seconds to microseconds.
-pub(super) fn round_time(at: f64) -> f64 {
-    (at * 1e6).round() / 1e6
+pub(super) fn round_to_microseconds(seconds: f64) -> f64 {
+    (seconds * 1e6).round() / 1e6
 }
 
 /// The index of an upgrade phase in the page's list of phases.
 pub(super) fn phase_index(phase: StepPhase) -> usize {
-    PHASES.iter().position(|one| *one == phase).unwrap_or_default()
+    PHASES_IN_LEGEND_ORDER.iter().position(|one| *one == phase).unwrap_or_default()
 }
 
 /// The index of a cause of request loss in the page's list of causes.
@@ -53,7 +53,7 @@ pub(super) fn state_changes(trace: &Trace, include_pods: bool, include_etcd: boo
     let mut changes = Vec::new();
     let seen = |fact: &Fact| include_etcd || !is_etcd_event(fact);
     for (place, record) in trace.records.iter().enumerate().filter(|(_, record)| seen(&record.fact)) {
-        let at = round_time(record.at.secs_f64());
+        let at = round_to_microseconds(record.at.secs_f64());
         let told = phases.track_phase_change(at, record).or_else(|| node_change(at, &record.fact, trace));
         if include_pods {
             changes.extend(kube_proxy_or_kubelet_change(at, &record.fact, trace.behind.get(&(place as u32)).copied()));
@@ -67,30 +67,32 @@ pub(super) fn state_changes(trace: &Trace, include_pods: bool, include_etcd: boo
             false => crowd.observe(at, &record.fact, &mut changes),
         }
     }
-    crowd.flush(round_time(trace.end.secs_f64()), &mut changes);
+    crowd.flush(round_to_microseconds(trace.end.secs_f64()), &mut changes);
     changes.extend(api_client_changes(trace));
     changes.extend(if include_etcd { raft_log_changes(trace) } else { Vec::new() });
     let moment = |change: &Json| change[0].as_f64().unwrap_or_default();
-    changes.cold_sort_by(|one, other| moment(one).total_cmp(&moment(other)));
+    changes.dyn_sort_by(|one, other| moment(one).total_cmp(&moment(other)));
     changes
 }
 
 /// The change, if any, in a node's kube-proxy rules or in the API connection of its kubelet or kube-proxy.
-fn kube_proxy_or_kubelet_change(at: f64, fact: &Fact, behind: Option<u32>) -> Option<Json> {
+fn kube_proxy_or_kubelet_change(at: f64, fact: &Fact, missed_endpoint_changes: Option<u32>) -> Option<Json> {
     let cut = |node: NodeId, bit: u8, served: bool| json!([at, "cut", node.0, bit, u8::from(!served)]);
     Some(match *fact {
-        Fact::RulesProgrammed { node, app } => json!([at, "rules", node.0, app.0, behind.unwrap_or_default()]),
+        Fact::RulesProgrammed { node, app } => {
+            json!([at, "rules", node.0, app.0, missed_endpoint_changes.unwrap_or_default()])
+        }
         Fact::ClientServed { client: ClientKind::Kubelet(node), served } => cut(node, 1, served),
         Fact::ClientServed { client: ClientKind::Proxy(node), served } => cut(node, 2, served),
         _ => return None,
     })
 }
 
-/// Downsamples a long series by keeping only the last value in each of `SAMPLES_MAX` equal intervals of the run.
+/// Downsamples a long series by keeping only the last value in each of `MAX_SAMPLES_PER_SERIES` equal intervals of the run.
 fn downsample<T>(steps: Vec<(f64, T)>, trace: &Trace) -> Vec<(f64, T)> {
-    let every = trace.end.secs_f64() / SAMPLES_MAX;
+    let every = trace.end.secs_f64() / MAX_SAMPLES_PER_SERIES;
     let mut kept: Vec<(f64, T)> = Vec::new();
-    let many = steps.len() as f64 > SAMPLES_MAX;
+    let many = steps.len() as f64 > MAX_SAMPLES_PER_SERIES;
     for (at, value) in steps {
         match kept.last_mut() {
             Some(last) if many && (at / every).floor() == (last.0 / every).floor() => *last = (at, value),
@@ -105,7 +107,7 @@ fn api_client_changes(trace: &Trace) -> Vec<Json> {
     let told = |kind: ClientSeries| {
         let name = kind.name;
         let steps = downsample(kind.steps, trace).into_iter();
-        steps.map(move |(at, is)| json!([round_time(at), "clients", name, is.served, is.all]))
+        steps.map(move |(at, is)| json!([round_to_microseconds(at), "clients", name, is.served, is.total]))
     };
     api_clients::client_series(trace).into_iter().flat_map(told).collect()
 }
@@ -113,7 +115,7 @@ fn api_client_changes(trace: &Trace) -> Vec<Json> {
 /// Changes in the Raft logs of the etcd members.
 fn raft_log_changes(trace: &Trace) -> Vec<Json> {
     let steps: Vec<_> = trace.logs.iter().map(|(at, logs)| (at.secs_f64(), logs)).collect();
-    downsample(steps, trace).into_iter().map(|(at, logs)| json!([round_time(at), "logs", logs])).collect()
+    downsample(steps, trace).into_iter().map(|(at, logs)| json!([round_to_microseconds(at), "logs", logs])).collect()
 }
 
 fn node_change(at: f64, fact: &Fact, trace: &Trace) -> Option<Json> {
@@ -169,15 +171,15 @@ fn traffic_change(at: f64, fact: &Fact, include_pods: bool) -> Option<Json> {
 
 fn pod_change(at: f64, fact: &Fact) -> Option<Json> {
     let (pod, is) = match *fact {
-        Fact::PodCreated { pod } => (pod, PENDING),
-        Fact::PodBound { pod, .. } => (pod, BOUND),
-        Fact::PodStarted { pod } | Fact::PodRestarted { pod } => (pod, STARTED),
-        Fact::PodReady { pod, ready: true } => (pod, READY),
-        Fact::PodReady { pod, ready: false } => (pod, UNREADY),
-        Fact::PodDeleting { pod } => (pod, DELETING),
-        Fact::PodTerminating { pod } => (pod, SIGTERM),
-        Fact::PodExited { pod } | Fact::PodKilled { pod } | Fact::PodSilent { pod } => (pod, SILENT),
-        Fact::PodGone { pod } => (pod, GONE),
+        Fact::PodCreated { pod } => (pod, POD_STATE_PENDING),
+        Fact::PodBound { pod, .. } => (pod, POD_STATE_SCHEDULED),
+        Fact::PodStarted { pod } | Fact::PodRestarted { pod } => (pod, POD_STATE_STARTED),
+        Fact::PodReady { pod, ready: true } => (pod, POD_STATE_READY),
+        Fact::PodReady { pod, ready: false } => (pod, POD_STATE_UNREADY),
+        Fact::PodDeleting { pod } => (pod, POD_STATE_DELETING),
+        Fact::PodTerminating { pod } => (pod, POD_STATE_SIGTERM_RECEIVED),
+        Fact::PodExited { pod } | Fact::PodKilled { pod } | Fact::PodSilent { pod } => (pod, POD_STATE_STOPPED),
+        Fact::PodGone { pod } => (pod, POD_STATE_REMOVED),
         Fact::EndpointSet { pod, endpoint } => {
             let is = match endpoint {
                 Endpoint::Absent => 0,
@@ -225,13 +227,13 @@ impl PhasesInProgress {
 struct ReadyPodCounts<'a> {
     trace: &'a Trace,
     ready: Vec<bool>,
-    on_node: BTreeMap<NodeId, i64>,
-    of_app: BTreeMap<AppId, i64>,
+    ready_by_node: BTreeMap<NodeId, i64>,
+    ready_by_app: BTreeMap<AppId, i64>,
     /// The nodes and workloads whose counts have changed since they were last emitted.
     changed: (Vec<NodeId>, Vec<AppId>),
     /// The minimum interval between emitted counts, in seconds. `since` is when they were last emitted.
-    every: f64,
-    since: f64,
+    emit_interval_secs: f64,
+    last_emitted_secs: f64,
 }
 
 impl<'a> ReadyPodCounts<'a> {
@@ -239,11 +241,11 @@ impl<'a> ReadyPodCounts<'a> {
         let ready = series::ready_at_start(trace);
         let mut crowd = ReadyPodCounts {
             trace,
-            on_node: BTreeMap::new(),
-            of_app: BTreeMap::new(),
+            ready_by_node: BTreeMap::new(),
+            ready_by_app: BTreeMap::new(),
             changed: (Vec::new(), Vec::new()),
-            every: (trace.end.secs_f64() / SAMPLES_MAX).max(1.0),
-            since: 0.0,
+            emit_interval_secs: (trace.end.secs_f64() / MAX_SAMPLES_PER_SERIES).max(1.0),
+            last_emitted_secs: 0.0,
             ready: vec![false; ready.len()],
         };
         for (place, ready) in ready.into_iter().enumerate() {
@@ -259,7 +261,7 @@ impl<'a> ReadyPodCounts<'a> {
             Fact::PodDeleting { pod } | Fact::PodGone { pod } => (pod, false),
             _ => return,
         };
-        if at >= self.since + self.every {
+        if at >= self.last_emitted_secs + self.emit_interval_secs {
             self.flush(at, changes);
         }
         self.set_ready(pod, ready);
@@ -270,11 +272,11 @@ impl<'a> ReadyPodCounts<'a> {
         *known = ready;
         let by = if ready { 1 } else { -1 };
         if let Some(Some(node)) = self.trace.hosts.get(pod) {
-            *self.on_node.entry(*node).or_default() += by;
+            *self.ready_by_node.entry(*node).or_default() += by;
             self.changed.0.push(*node);
         }
         if let Some(app) = self.trace.names.app_of.get(pod) {
-            *self.of_app.entry(*app).or_default() += by;
+            *self.ready_by_app.entry(*app).or_default() += by;
             self.changed.1.push(*app);
         }
     }
@@ -285,9 +287,9 @@ impl<'a> ReadyPodCounts<'a> {
         nodes.dedup();
         apps.sort_unstable();
         apps.dedup();
-        let on = nodes.into_iter().map(|node| json!([at, "count", node.0, self.on_node.get(&node)]));
+        let on = nodes.into_iter().map(|node| json!([at, "count", node.0, self.ready_by_node.get(&node)]));
         changes.extend(on);
-        changes.extend(apps.into_iter().map(|app| json!([at, "readyof", app.0, self.of_app.get(&app)])));
-        self.since = at;
+        changes.extend(apps.into_iter().map(|app| json!([at, "readyof", app.0, self.ready_by_app.get(&app)])));
+        self.last_emitted_secs = at;
     }
 }

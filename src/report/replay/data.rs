@@ -6,37 +6,37 @@ use serde_json::Value as Json;
 use super::super::figures::{clock, count};
 use super::super::finding::{title, versions};
 use super::super::safe::escaped;
-use super::changes::{self, phase_index, round_time};
+use super::changes::{self, phase_index, round_to_microseconds};
 use super::{events, findings};
 use crate::base::Id;
 use crate::observe::trace::Trace;
-use crate::report::charts::palette::{self, PHASES};
+use crate::report::charts::palette::{self, PHASES_IN_LEGEND_ORDER};
 use crate::report::history::lanes::build_timeline_lanes;
 use crate::report::history::series;
-use crate::report::sections::bars::phase_with_meaning;
 use crate::report::sections::caveats;
 use crate::report::sections::finding_list::affected_workload_count_text;
-use crate::report::sections::hints::hints;
-use crate::report::sections::versions::pool_of;
+use crate::report::sections::hints::suggested_next_steps;
+use crate::report::sections::phase_timeline::phase_with_meaning;
+use crate::report::sections::versions::pool_name_from_node_label;
 use crate::sim::Outcome;
 use crate::sim::outcome::{Share, UpgradeResult, Verdict};
 use crate::world::ids::NodeId;
 use crate::world::messages::fact::{Fact, Loss};
 
 /// In runs with more pods than this, the page shows pod counts per node instead of individual pods.
-const PODS_MAX: usize = 3_000;
+const MAX_PODS_SHOWN_INDIVIDUALLY: usize = 3_000;
 
 /// The replay page's data. The field names are those that the script reads.
 #[derive(Serialize)]
 pub(super) struct ReplayData {
-    pub(super) head: Header,
+    pub(super) head: ReplayPageHeader,
     reasons: Vec<VerdictReason>,
     findings: Vec<findings::FindingRow>,
     safe: Vec<findings::KubernetesObjectRef>,
     /// The unsimulated input and assumed values that limit the verdict.
     scope: Vec<String>,
     next: Vec<String>,
-    tables: Vec<SummaryTable>,
+    tables: Vec<ReplaySummaryTable>,
     phases: Vec<&'static str>,
     #[serde(rename = "phaseColors")]
     phase_colors: Vec<String>,
@@ -48,9 +48,9 @@ pub(super) struct ReplayData {
     masters: u32,
     etcd: bool,
     detail: bool,
-    nodes: Vec<Node>,
-    pods: Vec<Pod>,
-    apps: Vec<App>,
+    nodes: Vec<ReplayNode>,
+    pods: Vec<ReplayPod>,
+    apps: Vec<ReplayWorkload>,
     groups: Vec<String>,
     faults: Vec<String>,
     lanes: Vec<Vec<(f64, f64, usize)>>,
@@ -65,7 +65,7 @@ pub(super) struct ReplayData {
 
 /// The page header: title, verdict, and what identifies and reproduces the run.
 #[derive(Serialize)]
-pub(super) struct Header {
+pub(super) struct ReplayPageHeader {
     pub(super) title: String,
     verdict: &'static str,
     about: String,
@@ -81,11 +81,12 @@ struct VerdictReason {
     chain: Vec<CausalChainEvent>,
 }
 
-/// One event of a causal chain: its time, its text, and -1 for the index of the event, which the script looks up.
+/// One event of a causal chain, as (time in seconds, description, event index). The index is -1, because the replay
+/// page's script looks it up.
 pub(super) type CausalChainEvent = (f64, String, i64);
 
 #[derive(Serialize)]
-struct SummaryTable {
+struct ReplaySummaryTable {
     title: &'static str,
     /// Whether the first row names the columns.
     head: bool,
@@ -93,7 +94,7 @@ struct SummaryTable {
 }
 
 #[derive(Serialize)]
-struct Node {
+struct ReplayNode {
     name: String,
     /// The node pool's name. Empty for a control-plane node.
     pool: String,
@@ -108,7 +109,7 @@ struct Node {
 }
 
 #[derive(Serialize)]
-struct Pod {
+struct ReplayPod {
     name: String,
     app: u32,
     node: i64,
@@ -116,7 +117,7 @@ struct Pod {
 }
 
 #[derive(Serialize)]
-struct App {
+struct ReplayWorkload {
     name: String,
     ready: i64,
     /// The nodes whose kube-proxy rule updates for this workload are in the trace.
@@ -125,7 +126,7 @@ struct App {
 
 /// Collects the replay page's data for a run.
 pub(super) fn replay_data(outcome: &Outcome, trace: &Trace, command: &str) -> ReplayData {
-    let detail = trace.names.pods.len() <= PODS_MAX;
+    let detail = trace.names.pods.len() <= MAX_PODS_SHOWN_INDIVIDUALLY;
     let lanes = build_timeline_lanes(outcome, trace);
     let starts = lanes.iter().flat_map(|lane| &lane.phases).map(|&((from, _), _)| from);
     let end = trace.end.secs_f64();
@@ -145,14 +146,14 @@ pub(super) fn replay_data(outcome: &Outcome, trace: &Trace, command: &str) -> Re
             .iter()
             .map(|(label, paragraph)| escape_control_chars(&format!("{label}: {paragraph}")))
             .collect(),
-        next: hints(outcome).iter().map(|hint| escape_control_chars(hint)).collect(),
+        next: suggested_next_steps(outcome).iter().map(|hint| escape_control_chars(hint)).collect(),
         tables: summary_tables(outcome),
-        phases: PHASES.iter().map(|phase| phase.name()).collect(),
-        phase_colors: PHASES.iter().map(|phase| color(*phase)).collect(),
-        phase_legend: PHASES.iter().map(|phase| phase_with_meaning(phase.name())).collect(),
+        phases: PHASES_IN_LEGEND_ORDER.iter().map(|phase| phase.name()).collect(),
+        phase_colors: PHASES_IN_LEGEND_ORDER.iter().map(|phase| color(*phase)).collect(),
+        phase_legend: PHASES_IN_LEGEND_ORDER.iter().map(|phase| phase_with_meaning(phase.name())).collect(),
         losses: Loss::ALL.iter().map(|loss| loss.name()).collect(),
-        start: if first < end { round_time((first - (end - first) * 0.02).max(0.0)) } else { 0.0 },
-        end: round_time(end),
+        start: if first < end { round_to_microseconds((first - (end - first) * 0.02).max(0.0)) } else { 0.0 },
+        end: round_to_microseconds(end),
         masters: trace.masters,
         etcd,
         detail,
@@ -163,15 +164,25 @@ pub(super) fn replay_data(outcome: &Outcome, trace: &Trace, command: &str) -> Re
         faults: trace.names.faults.iter().map(|name| escape_control_chars(name)).collect(),
         lanes: lanes
             .iter()
-            .map(|lane| lane.phases.iter().map(|((a, b), phase)| (round_time(*a), round_time(*b), phase_index(*phase))))
+            .map(|lane| {
+                lane.phases
+                    .iter()
+                    .map(|((a, b), phase)| (round_to_microseconds(*a), round_to_microseconds(*b), phase_index(*phase)))
+            })
             .map(Iterator::collect)
             .collect(),
-        exposures: series::at_risk_intervals(trace).into_iter().map(|(a, b)| (round_time(a), round_time(b))).collect(),
-        loss_times: series::lost_request_batches(trace).iter().map(|mark| (round_time(mark.to), mark.count)).collect(),
+        exposures: series::at_risk_intervals(trace)
+            .into_iter()
+            .map(|(a, b)| (round_to_microseconds(a), round_to_microseconds(b)))
+            .collect(),
+        loss_times: series::lost_request_batches(trace)
+            .iter()
+            .map(|mark| (round_to_microseconds(mark.to), mark.count))
+            .collect(),
         changes: changes::state_changes(trace, detail, etcd),
         events: listed.events,
-        chains: listed.chains,
-        left: listed.left,
+        chains: listed.causal_chains,
+        left: listed.omitted_count,
     }
 }
 
@@ -179,9 +190,9 @@ pub(super) fn escape_control_chars(text: &str) -> String {
     escaped(text).into_owned()
 }
 
-fn page_header(outcome: &Outcome, trace: &Trace, command: &str) -> Header {
+fn page_header(outcome: &Outcome, trace: &Trace, command: &str) -> ReplayPageHeader {
     let between = versions(trace).map_or(String::new(), |(from, to)| format!(", {from} to {to}"));
-    Header {
+    ReplayPageHeader {
         title: escape_control_chars(
             &affected_workload_count_text(outcome)
                 .map_or_else(|| title(outcome, Some(trace)), |tally| format!("{}: {tally}", outcome.scenario.name)),
@@ -224,7 +235,7 @@ fn to_replay_reason(reason: &crate::sim::outcome::Reason) -> VerdictReason {
     }
 }
 
-fn replay_nodes(trace: &Trace) -> Vec<Node> {
+fn replay_nodes(trace: &Trace) -> Vec<ReplayNode> {
     let (mut launched, mut registers) = (vec![false; trace.names.nodes.len()], vec![false; trace.names.nodes.len()]);
     for record in &trace.records {
         match record.fact {
@@ -248,9 +259,9 @@ fn replay_nodes(trace: &Trace) -> Vec<Node> {
         // A node that registers again without being launched was upgraded in place, so it started at the oldest
         // version.
         let version = if registers[node.index()] && !launched[node.index()] { from.or(at_end) } else { at_end };
-        Node {
+        ReplayNode {
             name: escape_control_chars(name),
-            pool: if master.is_some() { String::new() } else { escape_control_chars(pool_of(name)) },
+            pool: if master.is_some() { String::new() } else { escape_control_chars(pool_name_from_node_label(name)) },
             master: master.map_or(-1, |master| i64::from(master.0)),
             version: version.map_or(String::new(), |version| version.to_string()),
             first: !launched[node.index()],
@@ -266,9 +277,9 @@ fn set_node_flag(flags_by_node: &mut [bool], node: NodeId) {
     }
 }
 
-fn replay_pods(trace: &Trace) -> Vec<Pod> {
+fn replay_pods(trace: &Trace) -> Vec<ReplayPod> {
     let first = series::ready_at_start(trace);
-    let pod = |(pod, name): (crate::world::ids::PodId, &String)| Pod {
+    let pod = |(pod, name): (crate::world::ids::PodId, &String)| ReplayPod {
         name: escape_control_chars(name),
         app: trace.names.app_of.get(pod).map_or(0, |app| app.0),
         node: trace.hosts.get(pod).copied().flatten().map_or(-1, |node| i64::from(node.0)),
@@ -277,7 +288,7 @@ fn replay_pods(trace: &Trace) -> Vec<Pod> {
     trace.names.pods.entries().map(pod).collect()
 }
 
-fn replay_workloads(trace: &Trace) -> Vec<App> {
+fn replay_workloads(trace: &Trace) -> Vec<ReplayWorkload> {
     let mut proxies: Vec<Vec<u32>> = vec![Vec::new(); trace.names.apps.len()];
     for record in &trace.records {
         if let Fact::RulesProgrammed { node, app } = record.fact
@@ -288,7 +299,7 @@ fn replay_workloads(trace: &Trace) -> Vec<App> {
         }
     }
     let ready = series::ready_pods(trace, 0.0);
-    let app = |(ready, proxies): (series::ReadyPods, Vec<u32>)| App {
+    let app = |(ready, proxies): (series::ReadyPodSeries, Vec<u32>)| ReplayWorkload {
         name: escape_control_chars(&ready.app),
         ready: ready.steps.first().map_or(0, |(_, count)| *count),
         proxies,
@@ -296,7 +307,7 @@ fn replay_workloads(trace: &Trace) -> Vec<App> {
     ready.into_iter().zip(proxies).map(app).collect()
 }
 
-fn summary_tables(outcome: &Outcome) -> Vec<SummaryTable> {
+fn summary_tables(outcome: &Outcome) -> Vec<ReplaySummaryTable> {
     let row = |cells: &[&str]| cells.iter().map(|cell| (*cell).to_owned()).collect::<Vec<_>>();
     let share = |(name, share): (&String, &Share)| {
         vec![escape_control_chars(name), count(share.sent), count(share.lost), format!("{:.3} s", share.exposed_s)]
@@ -331,7 +342,7 @@ fn summary_tables(outcome: &Outcome) -> Vec<SummaryTable> {
     }
     control.push(vec!["API unavailable".to_owned(), format!("{:.3} s", outcome.api.unavailable_s)]);
     control.push(vec!["longest API outage".to_owned(), format!("{:.3} s", outcome.api.longest_gap_s)]);
-    let table = |title, head, rows| SummaryTable { title, head, rows };
+    let table = |title, head, rows| ReplaySummaryTable { title, head, rows };
     vec![
         table("Requests", true, users),
         table("Lost requests", true, causes),

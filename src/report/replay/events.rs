@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value as Json, json};
 
 use super::super::safe::escaped;
-use super::changes::round_time;
-use crate::base::CollectMap;
+use super::changes::round_to_microseconds;
+use crate::base::CollectBTreeMap;
 use crate::observe::tell;
 use crate::observe::trace::{Record, Trace};
 use crate::world::ids::NodeId;
@@ -14,44 +14,50 @@ use crate::world::messages::fact::{Fact, Unit};
 
 /// The maximum number of listed events. Pod events are dropped first. In large clusters, only a sample of the nodes is
 /// listed, each with its complete history.
-const LISTED_MAX: usize = 20_000;
+const MAX_LISTED_EVENTS: usize = 20_000;
 /// The maximum number of request losses and at-risk periods whose full causal chain is kept.
-const CHAINS_MAX: usize = 300;
+const MAX_CAUSAL_CHAINS: usize = 300;
 
 /// An event's category. If the replay has too many events to list, those of the earlier categories are kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum EventKind {
-    Loss,
-    Exposure,
+enum ReplayEventCategory {
+    RequestLoss,
+    TimeAtRisk,
     Fault,
-    Master,
-    Plan,
+    ControlPlane,
+    UpgradeOrRollout,
     Node,
     Pod,
-    Rules,
+    RoutingRules,
 }
 
-impl EventKind {
+impl ReplayEventCategory {
     const fn name(self) -> &'static str {
         match self {
-            EventKind::Loss => "loss",
-            EventKind::Exposure => "exposure",
-            EventKind::Fault => "fault",
-            EventKind::Master => "master",
-            EventKind::Plan => "plan",
-            EventKind::Node => "node",
-            EventKind::Pod => "pod",
-            EventKind::Rules => "rules",
+            ReplayEventCategory::RequestLoss => "loss",
+            ReplayEventCategory::TimeAtRisk => "exposure",
+            ReplayEventCategory::Fault => "fault",
+            ReplayEventCategory::ControlPlane => "master",
+            ReplayEventCategory::UpgradeOrRollout => "plan",
+            ReplayEventCategory::Node => "node",
+            ReplayEventCategory::Pod => "pod",
+            ReplayEventCategory::RoutingRules => "rules",
         }
     }
 
-    fn of(fact: &Fact) -> EventKind {
+    fn from_trace_event(fact: &Fact) -> ReplayEventCategory {
         match fact {
-            Fact::RequestsLost { .. } => EventKind::Loss,
-            Fact::Exposed { .. } | Fact::ExposureBegan { .. } | Fact::ExposureEnded { .. } => EventKind::Exposure,
-            Fact::FaultStruck { .. } | Fact::FaultRepaired { .. } => EventKind::Fault,
-            Fact::StepBegan { .. } | Fact::StepEnded { .. } | Fact::PlanEnded { .. } => EventKind::Plan,
-            Fact::RolloutIs { .. } | Fact::RolloutStalled { .. } | Fact::AppScaled { .. } => EventKind::Plan,
+            Fact::RequestsLost { .. } => ReplayEventCategory::RequestLoss,
+            Fact::Exposed { .. } | Fact::ExposureBegan { .. } | Fact::ExposureEnded { .. } => {
+                ReplayEventCategory::TimeAtRisk
+            }
+            Fact::FaultStruck { .. } | Fact::FaultRepaired { .. } => ReplayEventCategory::Fault,
+            Fact::StepBegan { .. } | Fact::StepEnded { .. } | Fact::PlanEnded { .. } => {
+                ReplayEventCategory::UpgradeOrRollout
+            }
+            Fact::RolloutIs { .. } | Fact::RolloutStalled { .. } | Fact::AppScaled { .. } => {
+                ReplayEventCategory::UpgradeOrRollout
+            }
             Fact::LaunchRefused { .. }
             | Fact::MachineLaunched { .. }
             | Fact::MachineStopping { .. }
@@ -60,8 +66,8 @@ impl EventKind {
             | Fact::NodeRegistered { .. }
             | Fact::NodeReadyIs { .. }
             | Fact::NodeCordoned { .. }
-            | Fact::NodeDeleted { .. } => EventKind::Node,
-            Fact::RulesProgrammed { .. } | Fact::RouterFollows { .. } => EventKind::Rules,
+            | Fact::NodeDeleted { .. } => ReplayEventCategory::Node,
+            Fact::RulesProgrammed { .. } | Fact::RouterFollows { .. } => ReplayEventCategory::RoutingRules,
             Fact::SnapshotTaken
             | Fact::Restored { .. }
             | Fact::ServerReady { .. }
@@ -75,9 +81,9 @@ impl EventKind {
             | Fact::LeaseTaken { .. }
             | Fact::LeaseLost { .. }
             | Fact::WebhookFailed { .. }
-            | Fact::Probed { .. } => EventKind::Master,
-            fact if is_etcd_event(fact) => EventKind::Master,
-            _ => EventKind::Pod,
+            | Fact::Probed { .. } => ReplayEventCategory::ControlPlane,
+            fact if is_etcd_event(fact) => ReplayEventCategory::ControlPlane,
+            _ => ReplayEventCategory::Pod,
         }
     }
 }
@@ -102,8 +108,8 @@ pub(super) struct EventList {
     /// Each event as time, category, description, and the index of its cause or -1.
     pub(super) events: Vec<Json>,
     /// Maps an event's index to the indices of all events that led to it.
-    pub(super) chains: BTreeMap<usize, Vec<usize>>,
-    pub(super) left: usize,
+    pub(super) causal_chains: BTreeMap<usize, Vec<usize>>,
+    pub(super) omitted_count: usize,
 }
 
 /// Builds the event list of a run. `include_pods` includes the events of individual pods.
@@ -123,22 +129,27 @@ pub(super) fn event_list(trace: &Trace, include_pods: bool, include_etcd: bool) 
     let event = |record: &usize| {
         let of = &trace.records[*record];
         let cause = match listed_cause_index(of.event, &nearest, trace) {
-            NO_CAUSE => -1,
+            NO_CAUSE_EVENT_INDEX => -1,
             place => i64::from(place),
         };
-        json!([round_time(of.at.secs_f64()), EventKind::of(&of.fact).name(), escaped(&words(of)), cause])
+        json!([
+            round_to_microseconds(of.at.secs_f64()),
+            ReplayEventCategory::from_trace_event(&of.fact).name(),
+            escaped(&words(of)),
+            cause
+        ])
     };
     let described = has_description.into_iter().filter(|has| *has).count();
     EventList {
         events: wanted.iter().map(event).collect(),
-        chains: chained
+        causal_chains: chained
             .into_iter()
             .filter_map(|(record, chain)| {
                 let chain = chain.iter().filter_map(|record| places.get(record).copied()).collect();
                 Some((*places.get(&record)?, chain))
             })
             .collect(),
-        left: described - wanted.len(),
+        omitted_count: described - wanted.len(),
     }
 }
 
@@ -147,35 +158,36 @@ fn causal_chains(trace: &Trace) -> BTreeMap<usize, Vec<usize>> {
     let of_users = |(_, record): &(usize, &crate::observe::trace::Record)| {
         matches!(record.fact, Fact::RequestsLost { .. } | Fact::Exposed { .. } | Fact::ExposureBegan { .. })
     };
-    let all = trace.records.iter().enumerate().filter(of_users).take(CHAINS_MAX);
+    let all = trace.records.iter().enumerate().filter(of_users).take(MAX_CAUSAL_CHAINS);
     all.map(|(place, _)| (place, tell::leading_to(trace, place))).collect_map()
 }
 
-/// Selects the trace records to list.
+/// Selects the trace records to show in the replay page's event list, and returns their indices.
 fn select_records_to_list(
     trace: &Trace,
     has_description: &[bool],
     include_pods: bool,
-    chained: &BTreeMap<usize, Vec<usize>>,
+    causal_chains: &BTreeMap<usize, Vec<usize>>,
 ) -> BTreeSet<usize> {
-    let mut wanted: BTreeSet<usize> = chained.values().flatten().copied().collect();
+    let mut wanted: BTreeSet<usize> = causal_chains.values().flatten().copied().collect();
     wanted.retain(|record| has_description[*record]);
-    let mut by_kind: BTreeMap<EventKind, Vec<usize>> = BTreeMap::new();
+    let mut by_kind: BTreeMap<ReplayEventCategory, Vec<usize>> = BTreeMap::new();
     for (place, record) in trace.records.iter().enumerate().filter(|(place, _)| has_description[*place]) {
         // In a large cluster, connection changes of individual API clients would crowd out more useful events.
         if !include_pods && matches!(record.fact, Fact::ClientServed { .. }) {
             continue;
         }
-        by_kind.entry(EventKind::of(&record.fact)).or_default().push(place);
+        by_kind.entry(ReplayEventCategory::from_trace_event(&record.fact)).or_default().push(place);
     }
     for (kind, records) in by_kind {
-        let single = matches!(kind, EventKind::Pod | EventKind::Rules);
-        // Upgrade steps get only half of the remaining space, to leave some for node events.
-        let room = LISTED_MAX.saturating_sub(wanted.len()) / if kind == EventKind::Plan { 2 } else { 1 };
+        let single = matches!(kind, ReplayEventCategory::Pod | ReplayEventCategory::RoutingRules);
+        // Upgrade steps may fill only half of the remaining entries in the event list, to leave some for node events.
+        let room = MAX_LISTED_EVENTS.saturating_sub(wanted.len())
+            / if kind == ReplayEventCategory::UpgradeOrRollout { 2 } else { 1 };
         if include_pods || !single {
             let stride = records.len().div_ceil(room.max(1)).max(1) as u32;
             let near = |place: &usize| {
-                subject_node(&trace.records[*place].fact).is_none_or(|node| node.0.is_multiple_of(stride))
+                node_of_trace_event(&trace.records[*place].fact).is_none_or(|node| node.0.is_multiple_of(stride))
             };
             wanted.extend(records.into_iter().filter(near).take(room));
         }
@@ -184,7 +196,7 @@ fn select_records_to_list(
 }
 
 /// The node that a trace event concerns.
-fn subject_node(fact: &Fact) -> Option<NodeId> {
+fn node_of_trace_event(fact: &Fact) -> Option<NodeId> {
     match *fact {
         Fact::StepBegan { unit: Unit::Node(node), .. }
         | Fact::StepEnded { unit: Unit::Node(node), .. }
@@ -200,8 +212,8 @@ fn subject_node(fact: &Fact) -> Option<NodeId> {
     }
 }
 
-/// The index for an event that has no listed cause.
-const NO_CAUSE: u32 = u32::MAX;
+/// The sentinel index for an event whose cause is not in the event list.
+const NO_CAUSE_EVENT_INDEX: u32 = u32::MAX;
 
 /// For each simulation event, the list index of its last listed trace record, or else that of its nearest ancestor that
 /// has one.
@@ -209,7 +221,7 @@ fn nearest_listed_index_by_event(trace: &Trace, list_index_by_record: &BTreeMap<
     // Records are in time order, so the map keeps the last record of each simulation event.
     let own: BTreeMap<u64, usize> =
         list_index_by_record.iter().map(|(record, place)| (trace.records[*record].event, *place)).collect_map();
-    let mut nearest = vec![NO_CAUSE; trace.parents.len()];
+    let mut nearest = vec![NO_CAUSE_EVENT_INDEX; trace.parents.len()];
     let mut own = own.into_iter().peekable();
     // An event has a higher number than the event that scheduled it, so its parent is already resolved.
     for event in 0..nearest.len() {
@@ -221,7 +233,7 @@ fn nearest_listed_index_by_event(trace: &Trace, list_index_by_record: &BTreeMap<
     nearest
 }
 
-/// The list index of an event's nearest listed cause, or `NO_CAUSE`.
+/// The list index of an event's nearest listed cause, or `NO_CAUSE_EVENT_INDEX`.
 fn listed_cause_index(event: u64, nearest: &[u32], trace: &Trace) -> u32 {
-    trace.parent(event).and_then(|parent| nearest.get(parent as usize).copied()).unwrap_or(NO_CAUSE)
+    trace.parent(event).and_then(|parent| nearest.get(parent as usize).copied()).unwrap_or(NO_CAUSE_EVENT_INDEX)
 }

@@ -1,4 +1,4 @@
-//! The data of the page's findings table.
+//! Builds the rows of the findings table on the HTML replay page.
 
 use serde::Serialize;
 
@@ -51,7 +51,7 @@ pub(super) fn finding_row(finding: &Finding) -> FindingRow {
         seconds: finding.seconds,
         at: finding.at_s,
         after_unblocking: finding.after_unblocking,
-        // The events of another run cannot be shown in this run's replay.
+        // A finding without a time comes from another run, so this run's replay cannot show its causal chain.
         chain: finding.at_s.map(|at| parse_chain(&finding.chain, at)).unwrap_or_default(),
     }
 }

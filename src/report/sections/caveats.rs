@@ -7,10 +7,9 @@ use crate::report::terminal::page::Page;
 use crate::sim::caveats::{Assumption, Caveats, Coverage};
 use crate::sim::outcome::Verdict;
 
-/// The maximum number of pre-existing problems that are printed.
-const EXISTING_PROBLEMS_MAX: usize = 5;
+const MAX_LISTED_PRE_EXISTING_PROBLEMS: usize = 5;
 /// The maximum number of ids of unsimulated input (gaps) that are printed when that input does not affect the verdict.
-const GAP_IDS_MAX: usize = 5;
+const MAX_LISTED_UNSIMULATED_INPUT_IDS: usize = 5;
 
 /// The next step after a verdict that is undecided because of unsimulated input or assumed values.
 pub(crate) fn advice_for_undecided_verdict(caveats: &Caveats) -> Option<&'static str> {
@@ -23,20 +22,25 @@ pub(crate) fn advice_for_undecided_verdict(caveats: &Caveats) -> Option<&'static
     })
 }
 
-/// Whether [`print_section`] prints anything.
+/// Whether [`print_caveats_section`] prints anything.
 pub(crate) fn is_section_printed(caveats: &Caveats, existing_problems: &[String], verdict: Verdict) -> bool {
     !existing_problems.is_empty() || !labeled_caveat_paragraphs(caveats, verdict).is_empty()
 }
 
 /// Prints the scope of a verdict: unsimulated input, assumed values and problems that predate the upgrade.
-pub(crate) fn print_section(page: &mut Page, caveats: &Caveats, existing_problems: &[String], verdict: Verdict) {
+pub(crate) fn print_caveats_section(
+    page: &mut Page,
+    caveats: &Caveats,
+    existing_problems: &[String],
+    verdict: Verdict,
+) {
     for note in non_decisive_caveat_notes(caveats, verdict) {
         page.paragraph("  ", &note);
     }
-    for problem in existing_problems.iter().take(EXISTING_PROBLEMS_MAX) {
+    for problem in existing_problems.iter().take(MAX_LISTED_PRE_EXISTING_PROBLEMS) {
         page.paragraph("  before the upgrade: ", problem);
     }
-    if let more @ 1.. = existing_problems.len().saturating_sub(EXISTING_PROBLEMS_MAX) {
+    if let more @ 1.. = existing_problems.len().saturating_sub(MAX_LISTED_PRE_EXISTING_PROBLEMS) {
         page.paragraph("  before the upgrade: ", &format!("{more} more problems are listed in the JSON result"));
     }
     for gap in caveats.open_gaps().filter(|_| verdict != Verdict::Refuted) {
@@ -90,7 +94,8 @@ fn non_decisive_caveat_notes(caveats: &Caveats, verdict: Verdict) -> Vec<String>
         Coverage { workloads: 1.., with_clients: 0 } => {
             notes.push("no requests are judged, because no workload has clients".to_owned());
         }
-        // The author of a handwritten scenario knows which workloads have clients.
+        // Print this note only if the import assumed some values. The author of a handwritten scenario already knows
+        // which workloads have clients.
         Coverage { workloads, with_clients } if with_clients < workloads && !caveats.assumptions.is_empty() => {
             notes.push(format!(
                 "requests are judged for {with_clients} of {workloads} workloads; the rest have no clients"
@@ -99,8 +104,9 @@ fn non_decisive_caveat_notes(caveats: &Caveats, verdict: Verdict) -> Vec<String>
         Coverage { .. } => {}
     }
     if verdict == Verdict::Refuted && !caveats.gaps.is_empty() {
-        let ids: Vec<&str> = caveats.gaps.iter().take(GAP_IDS_MAX).map(|gap| gap.id.as_str()).collect();
-        let more = if caveats.gaps.len() > GAP_IDS_MAX { " and more" } else { "" };
+        let ids: Vec<&str> =
+            caveats.gaps.iter().take(MAX_LISTED_UNSIMULATED_INPUT_IDS).map(|gap| gap.id.as_str()).collect();
+        let more = if caveats.gaps.len() > MAX_LISTED_UNSIMULATED_INPUT_IDS { " and more" } else { "" };
         let gaps = counted(caveats.gaps.len() as u64, "gap");
         notes
             .push(format!("{gaps} (input that is not simulated) could hide more violations: {}{more}", ids.join(", ")));

@@ -6,19 +6,17 @@ use crate::report::terminal::page::Page;
 use crate::sim::Outcome;
 use crate::sim::outcome::{FiredFault, NodeCount, Upgrade, UpgradeResult};
 
-/// The maximum number of injected faults that are listed.
-const FAULTS_SHOWN: usize = 4;
+const MAX_LISTED_FAULTS: usize = 4;
 /// The maximum number of lines that describe the final state of the nodes.
-const NODE_LINES: usize = 10;
-/// Width of a node group's name, in columns.
-const GROUP_COLUMNS: usize = 14;
+const MAX_NODE_STATE_LINES: usize = 10;
+const NODE_GROUP_NAME_WIDTH_COLUMNS: usize = 14;
 
 /// Names each injected fault, with its time.
 pub(crate) fn print_faults(page: &mut Page, outcome: &Outcome) {
-    for fault in outcome.faults_fired.iter().take(FAULTS_SHOWN) {
+    for fault in outcome.faults_fired.iter().take(MAX_LISTED_FAULTS) {
         page.paragraph(&format!("  fault injected at {}: ", clock(fault.at_s)), &describe_fired_fault(fault));
     }
-    page.append_omitted_count("  ", outcome.faults_fired.len().saturating_sub(FAULTS_SHOWN), " injected faults");
+    page.append_omitted_count("  ", outcome.faults_fired.len().saturating_sub(MAX_LISTED_FAULTS), " injected faults");
 }
 
 fn describe_fired_fault(fault: &FiredFault) -> String {
@@ -28,7 +26,7 @@ fn describe_fired_fault(fault: &FiredFault) -> String {
 }
 
 /// Prints the maintenance windows and extra capacity used and, if the upgrade did not complete, the state of the nodes.
-pub(crate) fn print_section(page: &mut Page, outcome: &Outcome) {
+pub(crate) fn print_end_state_section(page: &mut Page, outcome: &Outcome) {
     if let Some(windows) = outcome.upgrade.maintenance_windows {
         page.line(&format!("  maintenance windows used: {}", count(windows)));
     }
@@ -41,11 +39,11 @@ pub(crate) fn print_section(page: &mut Page, outcome: &Outcome) {
         return;
     }
     page.heading("FINAL STATE", &rollback_summary(&outcome.upgrade));
-    for nodes in outcome.final_nodes.iter().take(NODE_LINES) {
-        let group = padded(nodes.pool.as_deref().unwrap_or("control plane"), GROUP_COLUMNS);
-        page.paragraph(&format!("  {group}  "), &nodes_text(nodes));
+    for nodes in outcome.final_nodes.iter().take(MAX_NODE_STATE_LINES) {
+        let group = padded(nodes.pool.as_deref().unwrap_or("control plane"), NODE_GROUP_NAME_WIDTH_COLUMNS);
+        page.paragraph(&format!("  {group}  "), &describe_node_states(nodes));
     }
-    page.append_omitted_count("  ", outcome.final_nodes.len().saturating_sub(NODE_LINES), "");
+    page.append_omitted_count("  ", outcome.final_nodes.len().saturating_sub(MAX_NODE_STATE_LINES), "");
 }
 
 fn rollback_summary(upgrade: &Upgrade) -> String {
@@ -61,7 +59,7 @@ fn rollback_summary(upgrade: &Upgrade) -> String {
     }
 }
 
-fn nodes_text(nodes: &NodeCount) -> String {
+fn describe_node_states(nodes: &NodeCount) -> String {
     let ready = if nodes.ready == nodes.nodes { "all".to_owned() } else { format!("only {}", count(nodes.ready)) };
     let cordoned = if nodes.cordoned > 0 { format!(", {} cordoned", count(nodes.cordoned)) } else { String::new() };
     format!("{} on {}, {ready} Ready{cordoned}", counted(nodes.nodes, "node"), nodes.version)

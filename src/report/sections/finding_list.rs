@@ -8,22 +8,23 @@ use crate::report::terminal::page::{Page, Tone};
 use crate::sim::Outcome;
 use crate::sim::findings::{Finding, Severity};
 
-/// Up to this many findings each get an entry of their own, which fills about one screen.
-const SEPARATE_MAX: usize = 6;
-/// Up to this many findings are all listed on a terminal.
-const LISTED_MAX: usize = 60;
-/// The most findings that are listed under one shared cause if the total exceeds `LISTED_MAX`.
-const MEMBERS_MAX: usize = 5;
+/// The maximum number of findings for which each gets its own entry, filling about one screen. More are grouped by
+/// cause.
+const MAX_FINDINGS_WITHOUT_GROUPING: usize = 6;
+/// The maximum number of findings for which a terminal report lists every finding.
+const MAX_FINDINGS_LISTED_IN_FULL: usize = 60;
+/// The maximum number of findings that are listed under one shared cause if the total exceeds `MAX_FINDINGS_LISTED_IN_FULL`.
+const MAX_FINDINGS_LISTED_PER_CAUSE: usize = 5;
 /// The indentation of everything below a finding's label.
-const MARGIN: &str = "        ";
+const FINDING_DETAIL_INDENT: &str = "        ";
 
 /// How a list of findings is printed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FindingListOptions {
-    /// Whether to give numbers of lost requests. They mislead if the request rate is only assumed.
-    pub(crate) counts_requests: bool,
+    /// Whether to print numbers of lost requests, which mislead if the request rate is only assumed.
+    pub(crate) shows_lost_requests: bool,
     /// Whether to list every finding, however many there are.
-    pub(crate) is_complete: bool,
+    pub(crate) lists_all: bool,
 }
 
 /// Counts the workloads by their worst finding: `1 workload blocks the upgrade, 2 lose traffic, 9 are safe`. `None` if no
@@ -49,17 +50,21 @@ pub(crate) fn affected_workload_count_text(outcome: &Outcome) -> Option<String> 
 }
 
 /// Prints the findings, which must be sorted worst first.
-pub(crate) fn print_section(page: &mut Page, findings: &[&Finding], listing: FindingListOptions) {
+pub(crate) fn print_findings_section(page: &mut Page, findings: &[&Finding], listing: FindingListOptions) {
     let mut groups: Vec<Vec<&Finding>> = Vec::new();
     let mut places = BTreeMap::new();
     for (index, finding) in findings.iter().enumerate() {
-        let is_separate = findings.len() <= SEPARATE_MAX || finding.workload.is_none();
+        let is_separate = findings.len() <= MAX_FINDINGS_WITHOUT_GROUPING || finding.workload.is_none();
         let key = (is_separate.then_some(index), finding.accepted, finding.severity, finding.cause, &finding.fix);
         let place = *places.entry(key).or_insert(groups.len());
         groups.resize_with(groups.len().max(place + 1), Vec::new);
         groups[place].push(finding);
     }
-    let shown = if listing.is_complete || findings.len() <= LISTED_MAX { usize::MAX } else { MEMBERS_MAX };
+    let shown = if listing.lists_all || findings.len() <= MAX_FINDINGS_LISTED_IN_FULL {
+        usize::MAX
+    } else {
+        MAX_FINDINGS_LISTED_PER_CAUSE
+    };
     for group in &groups {
         match group.as_slice() {
             [only] => print_finding(page, only, listing),
@@ -74,16 +79,16 @@ pub(crate) fn print_section(page: &mut Page, findings: &[&Finding], listing: Fin
 fn severity_label(finding: &Finding) -> (Tone, &'static str) {
     match finding.severity {
         _ if finding.accepted => (Tone::Dim, "KNOWN   "),
-        Severity::Blocks => (Tone::Bad, "BLOCKS  "),
-        Severity::Outage => (Tone::Bad, "OUTAGE  "),
-        Severity::Errors => (Tone::Doubt, "ERRORS  "),
-        Severity::Violation => (Tone::Doubt, "UNSAFE  "),
+        Severity::Blocks => (Tone::Failure, "BLOCKS  "),
+        Severity::Outage => (Tone::Failure, "OUTAGE  "),
+        Severity::Errors => (Tone::Warning, "ERRORS  "),
+        Severity::Violation => (Tone::Warning, "UNSAFE  "),
     }
 }
 
 fn lost_requests_suffix(finding: &Finding, listing: FindingListOptions) -> String {
     match finding.lost {
-        1.. if listing.counts_requests => format!(" ({} lost)", count(finding.lost)),
+        1.. if listing.shows_lost_requests => format!(" ({} lost)", count(finding.lost)),
         _ => String::new(),
     }
 }
@@ -98,13 +103,16 @@ fn print_finding(page: &mut Page, finding: &Finding, listing: FindingListOptions
         finding,
     );
     if finding.accepted && !finding.is_tolerated {
-        return page.paragraph(MARGIN, &format!("Accepted as {}, so it does not affect the verdict.", finding.id));
+        return page.paragraph(
+            FINDING_DETAIL_INDENT,
+            &format!("Accepted as {}, so it does not affect the verdict.", finding.id),
+        );
     }
-    page.paragraph(MARGIN, &finding.description());
-    page.paragraph(MARGIN, &fix_text(&[finding]));
+    page.paragraph(FINDING_DETAIL_INDENT, &finding.description());
+    page.paragraph(FINDING_DETAIL_INDENT, &fix_text(&[finding]));
 }
 
-/// `Fix: ...`, with the option that accepts the findings if the fix recommends that.
+/// Formats the findings' shared fix as `Fix: ...`, with the `--accept` option if the fix recommends accepting them.
 fn fix_text(findings: &[&Finding]) -> String {
     let accept = match findings {
         [first, ..] if !first.suggests_accepting() => String::new(),
@@ -120,15 +128,16 @@ fn print_group(page: &mut Page, group: &[&Finding], shown: usize, listing: Findi
     let what = if first.accepted { "Their findings are accepted." } else { first.explanation };
     page.styled_paragraph(tone, label, &format!("{}. {what}", counted(group.len() as u64, "workload")));
     if !first.accepted {
-        page.paragraph(MARGIN, &fix_text(group));
+        page.paragraph(FINDING_DETAIL_INDENT, &fix_text(group));
     }
     for finding in group.iter().take(shown) {
         let title =
             format!("{}: {}{}", finding.object.qualified(), finding.problem, lost_requests_suffix(finding, listing));
         print_title_with_location(page, Tone::Dim, "        - ", &title, finding);
-        if !finding.affects.is_empty() && first.severity == Severity::Outage && shown > MEMBERS_MAX {
-            let named: Vec<&str> = finding.affects.iter().take(MEMBERS_MAX).map(String::as_str).collect();
-            let more = if finding.affects.len() > MEMBERS_MAX { ", among others" } else { "" };
+        if !finding.affects.is_empty() && first.severity == Severity::Outage && shown > MAX_FINDINGS_LISTED_PER_CAUSE {
+            let named: Vec<&str> =
+                finding.affects.iter().take(MAX_FINDINGS_LISTED_PER_CAUSE).map(String::as_str).collect();
+            let more = if finding.affects.len() > MAX_FINDINGS_LISTED_PER_CAUSE { ", among others" } else { "" };
             page.paragraph("          ", &format!("also affects {}{more}", listed(&named)));
         }
     }

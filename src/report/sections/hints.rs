@@ -5,7 +5,7 @@ use crate::sim::Outcome;
 use crate::sim::outcome::{LIMIT, Verdict};
 
 /// The next steps, the most helpful first. Never empty.
-pub(crate) fn hints(outcome: &Outcome) -> Vec<String> {
+pub(crate) fn suggested_next_steps(outcome: &Outcome) -> Vec<String> {
     if !outcome.next.is_empty() {
         return outcome.next.clone();
     }
@@ -48,11 +48,11 @@ mod tests {
 
     #[test]
     fn refuted_run_suggests_the_advise_command() {
-        assert!(hints(&fixtures::refuted_outcome())[0].contains("rollproof advise"));
+        assert!(suggested_next_steps(&fixtures::refuted_outcome())[0].contains("rollproof advise"));
     }
 
     #[test]
-    fn a_passing_run_without_etcd_failure_tolerance_says_so() {
-        assert!(hints(&fixtures::passing_outcome())[0].contains("no failure tolerance"));
+    fn hint_for_a_passing_run_mentions_zero_etcd_failure_tolerance() {
+        assert!(suggested_next_steps(&fixtures::passing_outcome())[0].contains("no failure tolerance"));
     }
 }

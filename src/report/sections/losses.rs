@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use crate::base::ColdSort;
+use crate::base::DynSort;
 use crate::report::figures::{count, counted, expected, length};
 use crate::report::safe::padded;
 use crate::report::terminal::page::Page;
@@ -12,12 +12,12 @@ use crate::sim::outcome::Share;
 use crate::world::messages::fact::Loss;
 
 /// The maximum number of workloads, and of client groups, that are listed.
-const BREAKDOWN_ROWS_MAX: usize = 5;
+const MAX_LOSS_BREAKDOWN_ROWS: usize = 5;
 /// Width of the longest bar in the chart of loss causes, in columns.
-const LOSS_BAR_COLUMNS: u64 = 14;
+const LOSS_BAR_MAX_WIDTH_COLUMNS: u64 = 14;
 
 /// Prints the REQUESTS section, or the LOST section if requests were lost or at risk.
-pub(crate) fn print_section(page: &mut Page, outcome: &Outcome) {
+pub(crate) fn print_requests_section(page: &mut Page, outcome: &Outcome) {
     let requests = &outcome.requests;
     if requests.lost == 0 && requests.exposed_s <= 0.0 {
         page.heading(
@@ -30,8 +30,8 @@ pub(crate) fn print_section(page: &mut Page, outcome: &Outcome) {
     let share = 100.0 * requests.lost as f64 / (requests.sent.max(1)) as f64;
     page.heading("LOST", &format!("{} of {} ({share:.4}%)", count(requests.lost), counted(requests.sent, "request")));
     let most = requests.by_cause.values().copied().max().unwrap_or_default().max(1);
-    for (cause, lost) in largest_first(&requests.by_cause) {
-        let cells = (u128::from(lost) * u128::from(LOSS_BAR_COLUMNS)).div_ceil(u128::from(most)) as usize;
+    for (cause, lost) in loss_causes_by_count_descending(&requests.by_cause) {
+        let cells = (u128::from(lost) * u128::from(LOSS_BAR_MAX_WIDTH_COLUMNS)).div_ceil(u128::from(most)) as usize;
         let bar = "█".repeat(cells);
         page.line(&format!("  {} {:>11}  {bar:<14}  {}", padded(cause, 15), count(lost), describe_cause(cause)));
     }
@@ -51,10 +51,10 @@ fn describe_cause(cause: &str) -> &'static str {
 }
 
 /// The causes that lost at least one request, sorted by the number lost, highest first.
-fn largest_first(by_cause: &BTreeMap<String, u64>) -> Vec<(&str, u64)> {
+fn loss_causes_by_count_descending(lost_by_cause: &BTreeMap<String, u64>) -> Vec<(&str, u64)> {
     let mut causes: Vec<(&str, u64)> =
-        by_cause.iter().filter(|&(_, &lost)| lost > 0).map(|(cause, &lost)| (cause.as_str(), lost)).collect();
-    causes.cold_sort_by_key(|&(cause, lost)| (Reverse(lost), cause));
+        lost_by_cause.iter().filter(|&(_, &lost)| lost > 0).map(|(cause, &lost)| (cause.as_str(), lost)).collect();
+    causes.dyn_sort_by_key(|&(cause, lost)| (Reverse(lost), cause));
     causes
 }
 
@@ -62,8 +62,8 @@ fn largest_first(by_cause: &BTreeMap<String, u64>) -> Vec<(&str, u64)> {
 fn print_loss_breakdown(page: &mut Page, heading: &str, shares: &BTreeMap<String, Share>) {
     let mut hit: Vec<(&String, &Share)> =
         shares.iter().filter(|(_, share)| share.lost > 0 || share.exposed_s > 0.0).collect();
-    hit.cold_sort_by_key(|(name, share)| (Reverse(share.lost), (*name).clone()));
-    for (index, (name, share)) in hit.iter().take(BREAKDOWN_ROWS_MAX).enumerate() {
+    hit.dyn_sort_by_key(|(name, share)| (Reverse(share.lost), (*name).clone()));
+    for (index, (name, share)) in hit.iter().take(MAX_LOSS_BREAKDOWN_ROWS).enumerate() {
         let before = if index == 0 { heading } else { "" };
         let (lost, sent) = (count(share.lost), count(share.sent));
         page.line(&format!(
@@ -72,7 +72,7 @@ fn print_loss_breakdown(page: &mut Page, heading: &str, shares: &BTreeMap<String
             length(share.exposed_s)
         ));
     }
-    page.append_omitted_count("               ", hit.len().saturating_sub(BREAKDOWN_ROWS_MAX), "");
+    page.append_omitted_count("               ", hit.len().saturating_sub(MAX_LOSS_BREAKDOWN_ROWS), "");
 }
 
 /// Prints the latency percentiles and the number of cancelled and in-flight requests.

@@ -1,11 +1,11 @@
-//! Sections from which the text reports are assembled.
+//! The sections from which the terminal reports are assembled.
 
-pub(super) mod bars;
 pub(super) mod caveats;
 pub(super) mod end_state;
 pub(super) mod finding_list;
 pub(super) mod hints;
 pub(super) mod losses;
+pub(super) mod phase_timeline;
 pub(super) mod reasons;
 pub(super) mod risk_text;
 pub(super) mod synthetic_probes;

@@ -5,12 +5,11 @@ use crate::report::terminal::page::{Page, Tone};
 use crate::sim::Outcome;
 use crate::sim::outcome::Reason;
 
-/// The most violations that are printed.
-const REASONS_MAX: usize = 6;
-/// The events of a long chain that are printed from its start.
-const CHAIN_HEAD: usize = 3;
-/// The events of a long chain that are printed from its end.
-const CHAIN_TAIL: usize = 5;
+const MAX_LISTED_VIOLATIONS: usize = 6;
+/// The number of events printed from the start of a causal chain that is too long to print in full.
+const CAUSAL_CHAIN_HEAD_EVENT_COUNT: usize = 3;
+/// The number of events printed from the end of a causal chain that is too long to print in full.
+const CAUSAL_CHAIN_TAIL_EVENT_COUNT: usize = 5;
 
 /// The reasons that the simulation found. Reasons about unsimulated input and assumed values come last, and are shown
 /// under the verdict instead.
@@ -29,11 +28,12 @@ pub(crate) fn print_causal_chain(page: &mut Page, outcome: &Outcome) {
     let mut chains = findings.chain(reasons.filter(|_| outcome.findings.is_empty()));
     let Some((title, chain)) = chains.find(|(_, chain)| !chain.is_empty()) else { return };
     page.blank_line();
-    page.styled_paragraph(Tone::Head, "WHY  ", &title);
-    let left_out = chain.len().saturating_sub(CHAIN_HEAD + CHAIN_TAIL);
+    page.styled_paragraph(Tone::Heading, "WHY  ", &title);
+    let left_out = chain.len().saturating_sub(CAUSAL_CHAIN_HEAD_EVENT_COUNT + CAUSAL_CHAIN_TAIL_EVENT_COUNT);
     for (index, line) in chain.iter().enumerate() {
-        match left_out > 1 && (CHAIN_HEAD..CHAIN_HEAD + left_out).contains(&index) {
-            true if index == CHAIN_HEAD => page.append_omitted_count("    ", left_out, " events"),
+        match left_out > 1 && (CAUSAL_CHAIN_HEAD_EVENT_COUNT..CAUSAL_CHAIN_HEAD_EVENT_COUNT + left_out).contains(&index)
+        {
+            true if index == CAUSAL_CHAIN_HEAD_EVENT_COUNT => page.append_omitted_count("    ", left_out, " events"),
             true => {}
             false => page.paragraph(if index == 0 { "    " } else { "  → " }, &timed(line)),
         }
@@ -46,11 +46,11 @@ pub(crate) fn print_violations(page: &mut Page, outcome: &Outcome) {
     if !reasons.is_empty() {
         page.heading("CHECKS", "that did not pass");
     }
-    for reason in reasons.iter().take(REASONS_MAX) {
-        page.styled_line(Tone::Bad, &format!("  ✗ {}", reason.law), &format!(" at {}", instant(reason.at_s)));
+    for reason in reasons.iter().take(MAX_LISTED_VIOLATIONS) {
+        page.styled_line(Tone::Failure, &format!("  ✗ {}", reason.law), &format!(" at {}", instant(reason.at_s)));
         page.paragraph("    ", &reason.message);
     }
-    page.append_omitted_count("  ", reasons.len().saturating_sub(REASONS_MAX), "");
+    page.append_omitted_count("  ", reasons.len().saturating_sub(MAX_LISTED_VIOLATIONS), "");
     let is_repeated = |blocker: &&String| reasons.iter().any(|reason| reason.message.contains(*blocker));
     if let Some(blocker) = outcome.upgrade.blocker.as_ref().filter(|it| !reasons.is_empty() && !is_repeated(it)) {
         page.paragraph("  blocked by: ", blocker);

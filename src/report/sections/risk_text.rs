@@ -9,18 +9,18 @@ use crate::report::terminal::page::{Page, Tone};
 use crate::sim::outcome::Verdict;
 
 /// The most flaws (avoidable harm from faults) that are described in full. The other flaws get one line each.
-const FLAWS_DESCRIBED: usize = 4;
+const MAX_FLAWS_DESCRIBED_IN_FULL: usize = 4;
 /// The most entries in each of the lists of avoidable harm (flaws) and unavoidable harm (residual risks).
-const LISTED_MAX: usize = 12;
+const MAX_LISTED_RISKS: usize = 12;
 /// The most fault kinds that are named for one flaw (avoidable harm from a fault).
-const KINDS_NAMED: usize = 4;
+const MAX_FAULT_KINDS_LISTED_PER_FLAW: usize = 4;
 /// Probabilities from this value up are printed as percentages, and lower ones as `1 in N`.
-const PERCENTAGE_MIN: f64 = 0.01;
+const MIN_PROBABILITY_SHOWN_AS_PERCENT: f64 = 0.01;
 
 /// The label of the paragraph that gives a workload's file and line.
-pub(crate) const LOCATION: &str = "file";
+pub(crate) const FILE_LOCATION_LABEL: &str = "file";
 
-/// A number of faults as a label.
+/// Formats a number of injected faults as a report label.
 pub(crate) fn fault_count_label(number: u32) -> String {
     if number == 0 { "no fault".to_owned() } else { counted(u64::from(number), "fault") }
 }
@@ -37,9 +37,9 @@ pub(crate) fn fault_count_result_summary(level: &Level) -> String {
 pub(crate) fn print_results_by_fault_count(page: &mut Page, proof: &Proof) {
     for level in &proof.levels {
         let (tone, sign) = match level.verdict {
-            Some(Verdict::Holds) => (Tone::Good, '✓'),
-            Some(Verdict::Refuted) => (Tone::Bad, '✗'),
-            Some(Verdict::Undecided) => (Tone::Doubt, '?'),
+            Some(Verdict::Holds) => (Tone::Success, '✓'),
+            Some(Verdict::Refuted) => (Tone::Failure, '✗'),
+            Some(Verdict::Undecided) => (Tone::Warning, '?'),
             None => (Tone::Dim, '-'),
         };
         page.styled_line(
@@ -80,13 +80,13 @@ pub(crate) fn print_flaws(page: &mut Page, proof: &Proof) {
         return;
     }
     page.heading("FLAWS", "harm that the plan can avoid");
-    for (index, flaw) in flaws.iter().take(LISTED_MAX).enumerate() {
-        page.styled_line(Tone::Bad, "  ✗ ", &flaw.title);
-        for (label, text) in flaw_detail_paragraphs(flaw).iter().filter(|_| index < FLAWS_DESCRIBED) {
+    for (index, flaw) in flaws.iter().take(MAX_LISTED_RISKS).enumerate() {
+        page.styled_line(Tone::Failure, "  ✗ ", &flaw.title);
+        for (label, text) in flaw_detail_paragraphs(flaw).iter().filter(|_| index < MAX_FLAWS_DESCRIBED_IN_FULL) {
             page.paragraph(&format!("    {:<8}", format!("{label}:")), text);
         }
     }
-    page.append_omitted_count("  ", flaws.len().saturating_sub(LISTED_MAX), " in the JSON result");
+    page.append_omitted_count("  ", flaws.len().saturating_sub(MAX_LISTED_RISKS), " in the JSON result");
     if proof.risks.residual_risks.is_empty() {
         failure_rate_note(proof).iter().for_each(|text| page.paragraph("  ", text));
     }
@@ -99,12 +99,12 @@ pub(crate) fn print_residual_risks(page: &mut Page, proof: &Proof) {
     }
     let effect = if proof.caveats.strict { "--strict rejects them" } else { "they do not refute the plan" };
     page.heading("RESIDUAL RISKS", &format!("harm that the plan does not cause; {effect}"));
-    for risk in risks.iter().take(LISTED_MAX) {
-        page.styled_line(Tone::Doubt, "  ! ", &risk.title);
+    for risk in risks.iter().take(MAX_LISTED_RISKS) {
+        page.styled_line(Tone::Warning, "  ! ", &risk.title);
         page.paragraph("    worst:  ", &describe_worst_harm(risk));
-        vulnerable_window_text(risk).iter().for_each(|text| page.paragraph("    window: ", text));
+        vulnerable_time_window_text(risk).iter().for_each(|text| page.paragraph("    window: ", text));
     }
-    page.append_omitted_count("  ", risks.len().saturating_sub(LISTED_MAX), " in the JSON result");
+    page.append_omitted_count("  ", risks.len().saturating_sub(MAX_LISTED_RISKS), " in the JSON result");
     page.blank_line();
     let mut reasons: Vec<&str> = Vec::new();
     for reason in risks.iter().map(|risk| risk.explanation.as_str()) {
@@ -118,16 +118,18 @@ pub(crate) fn print_residual_risks(page: &mut Page, proof: &Proof) {
 
 /// The labelled paragraphs that describe a flaw (avoidable harm from a fault).
 pub(crate) fn flaw_detail_paragraphs(flaw: &Risk) -> Vec<(&'static str, String)> {
-    let kinds: Vec<&str> = flaw.by_fault.iter().take(KINDS_NAMED).map(|trigger| trigger.kind.as_str()).collect();
-    let more = flaw.by_fault.len().checked_sub(KINDS_NAMED + 1).map(|more| format!("{} more", more + 1));
+    let kinds: Vec<&str> =
+        flaw.by_fault.iter().take(MAX_FAULT_KINDS_LISTED_PER_FLAW).map(|trigger| trigger.kind.as_str()).collect();
+    let more =
+        flaw.by_fault.len().checked_sub(MAX_FAULT_KINDS_LISTED_PER_FLAW + 1).map(|more| format!("{} more", more + 1));
     let kinds = listed(&kinds.into_iter().chain(more.as_deref()).collect::<Vec<_>>());
     let all = [
-        (LOCATION, flaw.location.clone().unwrap_or_default()),
+        (FILE_LOCATION_LABEL, flaw.location.clone().unwrap_or_default()),
         ("line", flaw.runbook.as_ref().map(ToString::to_string).unwrap_or_default()),
         ("why", flaw.explanation.clone()),
         ("faults", kinds),
         ("worst", describe_worst_harm(flaw)),
-        ("window", vulnerable_window_text(flaw).unwrap_or_default()),
+        ("window", vulnerable_time_window_text(flaw).unwrap_or_default()),
         ("fix", flaw.fix.as_ref().map(fix_text).unwrap_or_default()),
     ];
     all.into_iter().filter(|(_, text)| !text.is_empty()).collect()
@@ -158,7 +160,7 @@ pub(crate) fn describe_worst_harm(risk: &Risk) -> String {
 }
 
 /// Describes for how long the upgrade is vulnerable to this risk, and the chance per upgrade, if those were measured.
-pub(crate) fn vulnerable_window_text(risk: &Risk) -> Option<String> {
+pub(crate) fn vulnerable_time_window_text(risk: &Risk) -> Option<String> {
     let Trigger { kind, window, .. } = risk.by_fault.first()?;
     let window = window.as_ref()?;
     let seconds = match (window.hits, risk.window_s) {
@@ -182,7 +184,7 @@ pub(crate) fn format_chance_with_interval(chance_estimate: Chance) -> String {
 
 /// A probability as `1 in 2,300` or `12%`, with two significant digits.
 pub(crate) fn format_odds(probability: f64) -> String {
-    if probability >= PERCENTAGE_MIN || probability <= 0.0 {
+    if probability >= MIN_PROBABILITY_SHOWN_AS_PERCENT || probability <= 0.0 {
         let decimals = usize::from(probability > 0.0 && probability < 0.0995);
         return format!("{:.decimals$}%", probability * 100.0);
     }
@@ -191,12 +193,16 @@ pub(crate) fn format_odds(probability: f64) -> String {
     format!("1 in {}", count(exact.saturating_add(unit / 2) / unit * unit))
 }
 
-/// The failure rate in words.
+/// Describes a fault rate in words, for reports.
 pub(crate) fn describe_rate(rate: FailureRate) -> String {
-    const DAY_S: f64 = 86_400.0;
+    const SECONDS_PER_DAY: f64 = 86_400.0;
     match rate {
         FailureRate::MtbfS(mtbf) => {
-            let mtbf = if mtbf >= 2.0 * DAY_S { format!("{:.0} days", mtbf / DAY_S) } else { length(mtbf) };
+            let mtbf = if mtbf >= 2.0 * SECONDS_PER_DAY {
+                format!("{:.0} days", mtbf / SECONDS_PER_DAY)
+            } else {
+                length(mtbf)
+            };
             format!("each kind of fault hits each node or pod once every {mtbf} (--mtbf)")
         }
         FailureRate::FaultsPerHour(faults) => format!("the cluster has {faults} faults per hour (--faults-per-hour)"),

@@ -6,31 +6,30 @@ use crate::report::terminal::page::Page;
 use crate::sim::Outcome;
 use crate::sim::outcome::ProbeFigures;
 
-/// The maximum number of targets that are listed for one synthetic probe.
-const TARGETS_MAX: usize = 9;
+const MAX_LISTED_PROBE_TARGETS: usize = 9;
 
 /// Prints the results of the synthetic probes, if the scenario has any.
-pub(crate) fn print_section(page: &mut Page, outcome: &Outcome) {
+pub(crate) fn print_probes_section(page: &mut Page, outcome: &Outcome) {
     if outcome.probes.is_empty() {
         return;
     }
     page.heading("PROBES", &counted(outcome.probes.len() as u64, "synthetic probe"));
     for (name, targets) in &outcome.probes {
-        for (target, figures) in targets.iter().take(TARGETS_MAX) {
+        for (target, figures) in targets.iter().take(MAX_LISTED_PROBE_TARGETS) {
             page.paragraph("  ", &probe_summary_line(&format!("{} to {}", escaped(name), escaped(target)), figures));
         }
-        page.append_omitted_count("  ", targets.len().saturating_sub(TARGETS_MAX), " targets");
+        page.append_omitted_count("  ", targets.len().saturating_sub(MAX_LISTED_PROBE_TARGETS), " targets");
     }
 }
 
-fn probe_summary_line(label: &str, figures: &ProbeFigures) -> String {
-    let mut said = format!("{label}: {} sent, {} failed", count(figures.sent), count(figures.failed));
-    if let Some([first, last]) = figures.failed_sent_s {
-        let after = length(figures.fail_after_s);
+fn probe_summary_line(label: &str, probe_stats: &ProbeFigures) -> String {
+    let mut said = format!("{label}: {} sent, {} failed", count(probe_stats.sent), count(probe_stats.failed));
+    if let Some([first, last]) = probe_stats.failed_sent_s {
+        let after = length(probe_stats.fail_after_s);
         said.push_str(&format!(" (sent between {first:.3} s and {last:.3} s, each failing within {after})"));
     }
-    said.push_str(&format!(", {} slow", count(figures.slow)));
-    if let Some([gap, since]) = figures.longest_ok_gap_s {
+    said.push_str(&format!(", {} slow", count(probe_stats.slow)));
+    if let Some([gap, since]) = probe_stats.longest_ok_gap_s {
         said.push_str(&format!(", longest gap between successes {gap:.3} s (starting at {since:.3} s)"));
     }
     said

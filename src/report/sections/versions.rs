@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::{CollectMap, Version};
+use crate::base::{CollectBTreeMap, Version};
 use crate::observe::trace::Trace;
 use crate::report::figures::{clock, counted};
 use crate::report::finding::versions;
@@ -11,16 +11,15 @@ use crate::report::terminal::page::Page;
 use crate::world::ids::NodeId;
 use crate::world::messages::fact::Fact;
 
-/// The maximum number of node groups that are listed.
-const GROUPS_MAX: usize = 8;
+const MAX_LISTED_NODE_GROUPS: usize = 8;
 /// The label of the control-plane nodes in the list of node pools.
 const CONTROL_PLANE_LABEL: &str = "control plane";
 
 /// The nodes of a group that registered with one version, and the times of the first and last registration, in seconds.
 #[derive(Clone, Debug, PartialEq)]
 struct NodeRegistrations {
-    first: f64,
-    last: f64,
+    first_at_secs: f64,
+    last_at_secs: f64,
     nodes: BTreeSet<NodeId>,
 }
 
@@ -33,9 +32,9 @@ fn registrations_by_group(trace: &Trace) -> RegistrationsByGroup {
         let Fact::NodeRegistered { node, version } = record.fact else { continue };
         let Some(group) = node_group_name(trace, node) else { continue };
         let at = record.at.secs_f64();
-        let new = NodeRegistrations { first: at, last: at, nodes: BTreeSet::new() };
+        let new = NodeRegistrations { first_at_secs: at, last_at_secs: at, nodes: BTreeSet::new() };
         let arrivals = walks.entry(group.to_owned()).or_default().entry(version).or_insert(new);
-        arrivals.last = at;
+        arrivals.last_at_secs = at;
         arrivals.nodes.insert(node);
     }
     walks
@@ -45,7 +44,7 @@ fn registrations_by_group(trace: &Trace) -> RegistrationsByGroup {
 fn node_group_name(trace: &Trace, node: NodeId) -> Option<&str> {
     match trace.names.master_of.get(node).copied().flatten() {
         Some(_) => Some(CONTROL_PLANE_LABEL),
-        None => trace.names.nodes.get(node).map(|name| pool_of(name)),
+        None => trace.names.nodes.get(node).map(|name| pool_name_from_node_label(name)),
     }
 }
 
@@ -68,11 +67,11 @@ fn final_versions(trace: &Trace, initial: Version) -> BTreeMap<NodeId, Version> 
 }
 
 /// How many nodes reached a version, and when. `outdated_nodes` is the number of other nodes still on an older version.
-fn progress_text(version: Version, arrivals: &NodeRegistrations, outdated_nodes: usize) -> String {
-    let reached = arrivals.nodes.len();
+fn version_progress_text(version: Version, registrations: &NodeRegistrations, outdated_nodes: usize) -> String {
+    let reached = registrations.nodes.len();
     let all = counted((reached + outdated_nodes) as u64, "node");
     let nodes = if outdated_nodes == 0 { all } else { format!("{reached} of {all}") };
-    let (first, last) = (clock(arrivals.first), clock(arrivals.last));
+    let (first, last) = (clock(registrations.first_at_secs), clock(registrations.last_at_secs));
     match reached == 1 || first == last {
         true => format!("{nodes} reached {version} at {first}"),
         false => format!("{nodes} reached {version} between {first} and {last}"),
@@ -80,14 +79,14 @@ fn progress_text(version: Version, arrivals: &NodeRegistrations, outdated_nodes:
 }
 
 /// The node pool's name from a node's name: `workers-2.1` belongs to `workers`.
-pub(crate) fn pool_of(label: &str) -> &str {
+pub(crate) fn pool_name_from_node_label(label: &str) -> &str {
     let digits = |c: char| c.is_ascii_digit();
     let place = label.rsplit_once('.').filter(|(_, count)| count.chars().all(digits)).map_or(label, |(place, _)| place);
     place.rsplit_once('-').map_or(place, |(pool, _)| pool)
 }
 
 /// Prints the VERSIONS section, unless all nodes ran the same version throughout.
-pub(crate) fn print_section(page: &mut Page, trace: &Trace) {
+pub(crate) fn print_versions_section(page: &mut Page, trace: &Trace) {
     let Some((from, to)) = versions(trace).filter(|(from, to)| from != to) else { return };
     let (walks, at_end) = (registrations_by_group(trace), final_versions(trace, from));
     page.heading("VERSIONS", &format!("upgrading from {from}"));
@@ -95,18 +94,18 @@ pub(crate) fn print_section(page: &mut Page, trace: &Trace) {
         .iter()
         .filter(|(name, _)| *name == CONTROL_PLANE_LABEL)
         .chain(walks.iter().filter(|(name, _)| *name != CONTROL_PLANE_LABEL));
-    for (name, arrivals) in masters_first.take(GROUPS_MAX) {
+    for (name, arrivals) in masters_first.take(MAX_LISTED_NODE_GROUPS) {
         let told = |(version, arrivals): (&Version, &NodeRegistrations)| {
             let older = at_end.iter().filter(|(node, own)| **own < *version && !arrivals.nodes.contains(*node));
             let behind = older.filter(|(node, _)| node_group_name(trace, **node) == Some(name.as_str())).count();
-            progress_text(*version, arrivals, behind)
+            version_progress_text(*version, arrivals, behind)
         };
-        // Nodes that register again with the old version are not progress.
+        // A node that registers again with the old version has not been upgraded, so leave that version out.
         let steps: Vec<String> = arrivals.iter().filter(|(version, _)| **version > from).map(told).collect();
         let steps = if steps.is_empty() { format!("no node reached {to}") } else { steps.join("; ") };
         page.paragraph(&format!("  {}  ", padded(name, 14)), &steps);
     }
-    page.append_omitted_count("  ", walks.len().saturating_sub(GROUPS_MAX), " node pools");
+    page.append_omitted_count("  ", walks.len().saturating_sub(MAX_LISTED_NODE_GROUPS), " node pools");
 }
 
 #[cfg(test)]
@@ -117,7 +116,7 @@ mod tests {
     #[test]
     fn reports_when_each_node_group_reached_the_new_version() {
         let mut page = Page::new(false);
-        print_section(&mut page, &fixtures::small_trace());
+        print_versions_section(&mut page, &fixtures::small_trace());
         let text = page.finish();
         assert!(
             text.starts_with("\nVERSIONS  upgrading from 1.14.10\n  control plane   3 nodes reached 1.15.7 "),
@@ -131,12 +130,13 @@ mod tests {
         let stopped_at = |seconds: f64| {
             let mut trace = fixtures::small_trace();
             trace.records.retain(|record| record.at.secs_f64() < seconds);
-            // A replacement that was never launched is not in the trace of a real run.
+            // Drop the names of replacement nodes that were never launched, because a real run's trace would not have
+            // them.
             let launched = trace.records.iter().filter(|record| matches!(record.fact, Fact::MachineLaunched { .. }));
             let nodes = 6 + launched.count();
             trace.names.nodes = trace.names.nodes.iter().take(nodes).cloned().collect();
             let mut page = Page::new(false);
-            print_section(&mut page, &trace);
+            print_versions_section(&mut page, &trace);
             page.finish()
         };
         let text = stopped_at(1560.0);
@@ -148,6 +148,9 @@ mod tests {
 
     #[test]
     fn pool_name_is_derived_from_the_node_name() {
-        assert_eq!(["workers-2.1", "workers-2", "a-b-10", "x"].map(pool_of), ["workers", "workers", "a-b", "x"]);
+        assert_eq!(
+            ["workers-2.1", "workers-2", "a-b-10", "x"].map(pool_name_from_node_label),
+            ["workers", "workers", "a-b", "x"]
+        );
     }
 }

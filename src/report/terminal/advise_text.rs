@@ -1,7 +1,7 @@
 //! Terminal report of `advise`: the verdict with the changes, the changes by workload, and the remaining problems.
 
 use super::command;
-use super::page::{DEFAULT_COLUMNS, Page, Tone, clamp_width};
+use super::page::{DEFAULT_TERMINAL_COLUMNS, Page, Tone, clamp_width};
 use super::text::Style;
 use crate::base::words::abbreviated_list;
 use crate::prove::advise::{Advice, Came, Needed};
@@ -12,13 +12,12 @@ use crate::report::sections::finding_list::{self, FindingListOptions};
 use crate::sim::findings::{Finding, ObjectName};
 use crate::sim::outcome::{LIMIT, Verdict};
 
-/// The most workloads that a sentence names.
-const NAMED_WORKLOADS_MAX: usize = 8;
-const LISTING: FindingListOptions = FindingListOptions { counts_requests: false, is_complete: false };
+const MAX_WORKLOADS_LISTED_BY_NAME: usize = 8;
+const FINDING_LIST_OPTIONS: FindingListOptions = FindingListOptions { shows_lost_requests: false, lists_all: false };
 
 /// Renders the advice for a terminal that is 80 columns wide.
 pub fn render(advice: &Advice, style: &Style) -> String {
-    render_within(advice, style, DEFAULT_COLUMNS)
+    render_within(advice, style, DEFAULT_TERMINAL_COLUMNS)
 }
 
 /// [`render`] for a terminal that is `columns` wide.
@@ -32,7 +31,11 @@ pub fn render_within(advice: &Advice, style: &Style, columns: usize) -> String {
     ] {
         if !fixes.is_empty() {
             page.heading("CHANGE", about);
-            finding_list::print_section(&mut page, &fixes.iter().map(|fix| &fix.finding).collect::<Vec<_>>(), LISTING);
+            finding_list::print_findings_section(
+                &mut page,
+                &fixes.iter().map(|fix| &fix.finding).collect::<Vec<_>>(),
+                FINDING_LIST_OPTIONS,
+            );
         }
     }
     print_remaining_problems(&mut page, advice);
@@ -40,7 +43,7 @@ pub fn render_within(advice: &Advice, style: &Style, columns: usize) -> String {
     print_change_effects(&mut page, &advice.changes);
     if caveats::is_section_printed(&advice.caveats, &advice.existing_problems, advice.verdict) {
         page.blank_line();
-        caveats::print_section(&mut page, &advice.caveats, &advice.existing_problems, advice.verdict);
+        caveats::print_caveats_section(&mut page, &advice.caveats, &advice.existing_problems, advice.verdict);
     }
     if !style.command.is_empty() {
         page.blank_line();
@@ -56,18 +59,18 @@ fn print_verdict(page: &mut Page, advice: &Advice) {
     };
     let remaining = counted(advice.findings.len() as u64, "problem");
     let (tone, head) = match (advice.verdict, advice.changes.is_empty()) {
-        (Verdict::Holds, _) => (Tone::Good, format!("✓ HOLDS {with_changes}: ")),
-        (Verdict::Undecided, _) => (Tone::Doubt, format!("? UNDECIDED {with_changes}: ")),
-        (Verdict::Refuted, true) => (Tone::Bad, format!("✗ NO FIX FOUND for {remaining}: ")),
-        (Verdict::Refuted, false) => (Tone::Bad, format!("✗ REFUTED {with_changes}, {remaining} left: ")),
+        (Verdict::Holds, _) => (Tone::Success, format!("✓ HOLDS {with_changes}: ")),
+        (Verdict::Undecided, _) => (Tone::Warning, format!("? UNDECIDED {with_changes}: ")),
+        (Verdict::Refuted, true) => (Tone::Failure, format!("✗ NO FIX FOUND for {remaining}: ")),
+        (Verdict::Refuted, false) => (Tone::Failure, format!("✗ REFUTED {with_changes}, {remaining} left: ")),
     };
     page.styled_line(tone, &head, &format!("{}, {}", advice.scenario.name, advice.strategy));
     if let Some(objection) = advice.caveats.objection().filter(|_| advice.verdict == Verdict::Undecided) {
         page.paragraph("  ", &objection);
     }
-    page.paragraph("  before: ", &results_text(&advice.before));
+    page.paragraph("  before: ", &advice_results_summary(&advice.before));
     if !advice.changes.is_empty() {
-        page.paragraph("  after:  ", &results_text(&advice.after));
+        page.paragraph("  after:  ", &advice_results_summary(&advice.after));
     }
     if !advice.changes.is_empty() && !advice.findings.is_empty() {
         page.paragraph("          ", "nothing fails except what is listed under REMAINS");
@@ -90,7 +93,7 @@ fn failed_seeds_text(results: &Came) -> String {
     format!("{} of {} failed", count(results.failing), counted(results.seeds, "seed"))
 }
 
-fn results_text(results: &Came) -> String {
+fn advice_results_summary(results: &Came) -> String {
     let at_risk = match results.exposed_s > 0.0 {
         true => format!("requests at risk for up to {}", length(results.exposed_s)),
         false => "no requests lost".to_owned(),
@@ -102,7 +105,11 @@ fn print_remaining_problems(page: &mut Page, advice: &Advice) {
     if !advice.remains.is_empty() {
         page.heading("REMAINS", "problems that no tested change fixes");
     }
-    finding_list::print_section(page, &advice.findings.iter().collect::<Vec<&Finding>>(), LISTING);
+    finding_list::print_findings_section(
+        page,
+        &advice.findings.iter().collect::<Vec<&Finding>>(),
+        FINDING_LIST_OPTIONS,
+    );
     for limit in advice.remains.iter().filter(|remains| remains.of == LIMIT) {
         page.paragraph("  ", &limit.why);
     }
@@ -120,12 +127,12 @@ fn print_application_changes(page: &mut Page, workloads: &[ObjectName]) {
             "Clients that reuse connections can still lose requests to {}, unless the server shuts down gracefully. \
              On SIGTERM it must finish in-flight requests, and send Connection: close or GOAWAY before it closes a \
              keep-alive connection.",
-            abbreviated_list(&names, NAMED_WORKLOADS_MAX, "more workload")
+            abbreviated_list(&names, MAX_WORKLOADS_LISTED_BY_NAME, "more workload")
         ),
     );
 }
 
-/// The key below a workload's table, or the full path of any other key.
+/// The path of a changed key without its `app.NAME.` prefix, or the full path if the key is not in a workload's table.
 fn key_without_workload_prefix(change: &Needed) -> &str {
     let within = change.path.strip_prefix("app.").and_then(|rest| rest.strip_prefix(&change.of)?.strip_prefix('.'));
     within.unwrap_or(&change.path)
@@ -150,10 +157,10 @@ fn print_change_effects(page: &mut Page, changes: &[Needed]) {
 
 /// Summarizes the advice for one seed: a line for each problem and its fix, then the result with the changes applied.
 pub fn next(advice: &Advice) -> Vec<String> {
-    /// The most problems that get a line.
-    const LINES_MAX: usize = 3;
+    const MAX_SUMMARIZED_PROBLEMS: usize = 3;
     let fixes = advice.fixes.iter().map(|fix| &fix.finding).chain(&advice.findings);
-    let mut lines: Vec<String> = fixes.take(LINES_MAX).map(|it| format!("{}. Fix: {}.", it.title(), it.fix)).collect();
+    let mut lines: Vec<String> =
+        fixes.take(MAX_SUMMARIZED_PROBLEMS).map(|it| format!("{}. Fix: {}.", it.title(), it.fix)).collect();
     let result = if advice.holds() { "holds" } else { "still fails" };
     if !advice.changes.is_empty() {
         lines.push(format!(

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::look::Look;
 use super::page::{Page, Tone};
-use crate::base::ColdSort;
+use crate::base::DynSort;
 use crate::lab::{Progress, State, StudentProgressRow, builtin};
 use crate::report::safe::{columns, padded};
 
 /// Width of a student's name, in columns. A longer name gets a line of its own.
-const NAME_COLUMNS: usize = 16;
+const STUDENT_NAME_WIDTH_COLUMNS: usize = 16;
 
 /// Renders the progress in all lab folders.
 pub fn page(class: &[Progress], look: impl Into<Look>) -> String {
@@ -34,7 +34,7 @@ pub(crate) fn lab_progress_overview(rows: &[StudentProgressRow], look: Look) -> 
 
 fn print_pass_counts_per_lab(rows: &[StudentProgressRow], page: &mut Page) {
     let mut rows: Vec<&StudentProgressRow> = rows.iter().filter(|row| row.name.is_some()).collect();
-    rows.cold_sort_by_key(|row| (row.progress.lab, &row.progress.folder));
+    rows.dyn_sort_by_key(|row| (row.progress.lab, &row.progress.folder));
     for StudentProgressRow { progress, title, .. } in rows {
         let number = progress.lab.map(|number| number.to_string()).unwrap_or_default();
         let (state, hints) = (state_label(progress.state), progress.hints);
@@ -43,21 +43,22 @@ fn print_pass_counts_per_lab(rows: &[StudentProgressRow], page: &mut Page) {
 }
 
 /// A column of the table: its heading, and the built-in number and name of its lab.
-struct Column<'a> {
+struct LabColumn<'a> {
     heading: String,
-    number: Option<usize>,
-    name: &'a str,
+    lab_number: Option<usize>,
+    lab_name: &'a str,
 }
 
-/// The built-in labs, unless the class has only a teacher's labs, followed by those under the headings A, B and so on.
-fn table_columns(rows: &[StudentProgressRow]) -> Vec<Column<'_>> {
+/// The columns of the progress table: the built-in labs (omitted if the class uses only custom labs), followed by the
+/// custom labs under the headings A, B and so on.
+fn table_columns(rows: &[StudentProgressRow]) -> Vec<LabColumn<'_>> {
     let custom: BTreeSet<&str> =
         rows.iter().filter(|row| row.progress.lab.is_none()).filter_map(|row| row.name.as_deref()).collect();
     let shows_builtin = custom.is_empty() || rows.iter().any(|row| row.progress.lab.is_some());
     let builtin = builtin::all_labs().iter().filter(|_| shows_builtin);
     let letters = ('A'..='Z').cycle().enumerate().map(|(index, letter)| letter.to_string().repeat(index / 26 + 1));
-    (builtin.map(|lab| Column { heading: lab.id(), number: lab.number, name: &lab.name }))
-        .chain(letters.zip(custom).map(|(heading, name)| Column { heading, number: None, name }))
+    (builtin.map(|lab| LabColumn { heading: lab.id(), lab_number: lab.number, lab_name: &lab.name }))
+        .chain(letters.zip(custom).map(|(heading, name)| LabColumn { heading, lab_number: None, lab_name: name }))
         .collect()
 }
 
@@ -68,28 +69,36 @@ fn print_progress_per_student(rows: &[StudentProgressRow], page: &mut Page) {
     }
     let labs = table_columns(rows);
     let headings: String = labs.iter().map(|lab| format!("{:>3}", lab.heading)).collect();
-    page.styled_line(Tone::Head, &format!("{}{headings}  passed", padded("student", NAME_COLUMNS)), "");
+    page.styled_line(
+        Tone::Heading,
+        &format!("{}{headings}  passed", padded("student", STUDENT_NAME_WIDTH_COLUMNS)),
+        "",
+    );
     for (student, own) in students {
-        // If a student started a lab twice, the better result counts.
-        let best = |lab: &Column<'_>| {
-            let attempts =
-                own.iter().filter(|row| row.progress.lab == lab.number && row.name.as_deref() == Some(lab.name));
+        // If a student started the same lab twice, the better result counts.
+        let best = |lab: &LabColumn<'_>| {
+            let attempts = own
+                .iter()
+                .filter(|row| row.progress.lab == lab.lab_number && row.name.as_deref() == Some(lab.lab_name));
             attempts.map(|row| row.progress.state).min()
         };
         let states: Vec<Option<State>> = labs.iter().map(best).collect();
         let signs: String = states.iter().map(|state| format!("{:>3}", state.map_or(" ", state_symbol))).collect();
         let passed = states.iter().filter(|state| **state == Some(State::Passed)).count();
-        let fits = columns(student) <= NAME_COLUMNS;
+        let fits = columns(student) <= STUDENT_NAME_WIDTH_COLUMNS;
         if !fits {
             page.line(student);
         }
-        page.line(&format!("{}{signs}  {passed:>6}", padded(if fits { student } else { "  ↳" }, NAME_COLUMNS)));
+        page.line(&format!(
+            "{}{signs}  {passed:>6}",
+            padded(if fits { student } else { "  ↳" }, STUDENT_NAME_WIDTH_COLUMNS)
+        ));
     }
     page.blank_line();
     page.line("✓ passed   · not passed yet   ! cannot be checked");
     labs.iter()
-        .filter(|lab| lab.number.is_none())
-        .for_each(|lab| page.line(&format!("{} = {}", lab.heading, lab.name)));
+        .filter(|lab| lab.lab_number.is_none())
+        .for_each(|lab| page.line(&format!("{} = {}", lab.heading, lab.lab_name)));
 }
 
 pub(in crate::report) fn state_label(state: State) -> &'static str {

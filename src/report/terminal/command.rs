@@ -4,10 +4,10 @@ use crate::config::escape::shell_quote;
 use crate::report::safe::{columns, escaped};
 
 /// The longest piece of a word on one line. With quotes, indentation and backslash, the line stays below 80 columns.
-const PIECE_COLUMNS_MAX: usize = 64;
+const MAX_WORD_FRAGMENT_WIDTH_COLUMNS: usize = 64;
 
 /// The maximum width of a line, excluding its trailing backslash.
-const LINE_COLUMNS_MAX: usize = 78;
+const MAX_LINE_WIDTH_COLUMNS: usize = 78;
 
 /// Formats `label` and the words, quoted for a POSIX shell, as backslash-continued lines of at most 80 columns. Control
 /// characters are escaped, so a word that contains one does not round-trip.
@@ -17,7 +17,7 @@ pub(crate) fn shell_quoted_lines(label: &str, words: &[String]) -> Vec<String> {
     for word in words {
         for (index, piece) in shell_quoted_pieces(word).into_iter().enumerate() {
             let gap = if index == 0 { " " } else { "" };
-            if columns(&line) + gap.len() + columns(&piece) > LINE_COLUMNS_MAX {
+            if columns(&line) + gap.len() + columns(&piece) > MAX_LINE_WIDTH_COLUMNS {
                 lines.push(format!("{line}{gap}\\"));
                 line = String::new();
                 line.push_str(&piece);
@@ -42,7 +42,7 @@ fn shell_quoted_pieces(word: &str) -> Vec<String> {
     let mut pieces = Vec::new();
     let mut piece = String::new();
     for c in safe.chars() {
-        if columns(&piece) + 2 > PIECE_COLUMNS_MAX {
+        if columns(&piece) + 2 > MAX_WORD_FRAGMENT_WIDTH_COLUMNS {
             pieces.push(shell_quote(&std::mem::take(&mut piece)));
         }
         // Escaping a single quote inside a quoted piece takes four columns, so it gets its own piece.
@@ -65,14 +65,16 @@ fn shell_quoted_pieces(word: &str) -> Vec<String> {
 mod tests {
     use super::*;
 
-    fn words(words: &[&str]) -> Vec<String> {
+    fn to_owned_strings(words: &[&str]) -> Vec<String> {
         words.iter().map(|&word| word.to_owned()).collect()
     }
 
     #[test]
-    fn plain_words_stay_plain_and_others_are_quoted() {
-        let told =
-            shell_quoted_lines("reproduce:", &words(&["rollproof", "run", "my plan.toml", "--set", "a.b=\"it's\""]));
+    fn shell_words_are_quoted_only_when_needed() {
+        let told = shell_quoted_lines(
+            "reproduce:",
+            &to_owned_strings(&["rollproof", "run", "my plan.toml", "--set", "a.b=\"it's\""]),
+        );
         assert_eq!(told, ["reproduce: rollproof run 'my plan.toml' --set 'a.b=\"it'\\''s\"'"]);
     }
 
@@ -80,7 +82,7 @@ mod tests {
     #[cfg(unix)]
     fn long_wrapped_words_round_trip_through_a_shell() {
         let long = format!("{}'{}", "a b".repeat(60), "$x".repeat(50));
-        let told = shell_quoted_lines("printf '%s|'", &words(&[&long, "", "b"])).join("\n");
+        let told = shell_quoted_lines("printf '%s|'", &to_owned_strings(&[&long, "", "b"])).join("\n");
         assert!(told.lines().all(|line| columns(line) <= 80), "{told}");
         let out = std::process::Command::new("sh").arg("-c").arg(&told).output().expect("there is a shell");
         assert_eq!(String::from_utf8_lossy(&out.stdout), format!("{long}||b|"));

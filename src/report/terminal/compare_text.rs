@@ -1,25 +1,25 @@
 //! Terminal report of `compare`: the recommendation, tables of metrics, and an explanation for each variant.
 
 use super::command;
-use super::page::{DEFAULT_COLUMNS, Page, Tone, clamp_width};
+use super::page::{DEFAULT_TERMINAL_COLUMNS, Page, Tone, clamp_width};
 use crate::prove::compare::Comparison;
-use crate::report::comparison::compare_content::{self as content, Table, VariantStatus};
+use crate::report::comparison::compare_content::{self as content, MetricTable, VariantStatus};
 use crate::report::comparison::winner;
 use crate::report::safe::{self, padded};
 use crate::report::sections::caveats;
 use crate::sim::outcome::Verdict;
 
-/// The spaces before a table and between its columns.
-const GAP: usize = 2;
+/// The number of spaces before a table and between its columns.
+const SPACES_BETWEEN_COLUMNS: usize = 2;
 
 /// Renders the report in lines of at most 80 columns.
 pub fn render(found: &Comparison, color: bool) -> String {
-    within(found, DEFAULT_COLUMNS, color)
+    within(found, DEFAULT_TERMINAL_COLUMNS, color)
 }
 
 /// Renders the report for a terminal that is `columns` wide. Pass 0 if the width is unknown.
 pub fn within(found: &Comparison, columns: usize, color: bool) -> String {
-    let columns = if columns == 0 { DEFAULT_COLUMNS } else { columns.max(clamp_width(columns)) };
+    let columns = if columns == 0 { DEFAULT_TERMINAL_COLUMNS } else { columns.max(clamp_width(columns)) };
     let mut page = Page::with_width(columns, color);
     print_recommendation(&mut page, found);
     let tables = [
@@ -32,7 +32,7 @@ pub fn within(found: &Comparison, columns: usize, color: bool) -> String {
     let figures = tables.iter().map(|table| column_widths(table).iter().sum::<usize>()).max().unwrap_or_default();
     let mut names: Vec<String> = found.rows.iter().map(|row| safe::escaped(&row.label).into_owned()).collect();
     // Names are never truncated: if a name does not fit beside the metrics, the tables refer to a numbered list.
-    if names.iter().any(|name| GAP + safe::columns(name) + figures > columns) {
+    if names.iter().any(|name| SPACES_BETWEEN_COLUMNS + safe::columns(name) + figures > columns) {
         names = (1..=names.len()).map(|rank| format!("#{rank}")).collect();
         print_ranking(&mut page, found, &names);
     }
@@ -41,7 +41,7 @@ pub fn within(found: &Comparison, columns: usize, color: bool) -> String {
     }
     page.heading("WHY", "");
     for row in &found.rows {
-        page.styled_line(Tone::Head, &format!("  {}", row.name), "");
+        page.styled_line(Tone::Heading, &format!("  {}", row.name), "");
         for line in content::variant_detail_lines(row, found.seeds) {
             page.paragraph(if line.starts_with(' ') { "      " } else { "    " }, &line);
         }
@@ -56,29 +56,35 @@ pub fn within(found: &Comparison, columns: usize, color: bool) -> String {
 
 fn print_recommendation(page: &mut Page, comparison: &Comparison) {
     if comparison.verdict() == Verdict::Undecided {
-        page.styled_line(Tone::Doubt, "? UNDECIDED: ", content::UNDECIDED_WARNING);
+        page.styled_line(Tone::Warning, "? UNDECIDED: ", content::UNDECIDED_VERDICT_WARNING);
     }
-    page.styled_line(Tone::Head, &format!("{}: ", comparison.scenario.name), &winner::headline(comparison));
+    page.styled_line(
+        Tone::Heading,
+        &format!("{}: ", comparison.scenario.name),
+        &winner::comparison_headline(comparison),
+    );
     winner::ranking_reason_sentences(comparison).iter().for_each(|sentence| page.paragraph("  ", sentence));
     winner::ranking_warnings(comparison).iter().for_each(|sentence| page.paragraph("  ! ", sentence));
-    caveats::print_section(page, &comparison.caveats, &comparison.existing_problems, comparison.verdict());
+    caveats::print_caveats_section(page, &comparison.caveats, &comparison.existing_problems, comparison.verdict());
 }
 
 fn print_ranking(page: &mut Page, comparison: &Comparison, rank_labels: &[String]) {
     page.heading("RANKING", "");
     let width = rank_labels.last().map_or(0, String::len);
     for (index, (row, number)) in comparison.rows.iter().zip(rank_labels).enumerate() {
-        let status = VariantStatus::of(comparison, index).describe(row);
+        let status = VariantStatus::for_ranked_variant(comparison, index).describe(row);
         page.paragraph(&format!("  {number:<width$}  "), &format!("{} ({status})", row.label));
     }
 }
 
-fn column_widths(table: &Table) -> Vec<usize> {
-    let widest = |column: &content::Column| column.cells.iter().map(String::len).fold(column.short.len(), usize::max);
-    table.columns.iter().map(|column| widest(column) + GAP).collect()
+fn column_widths(table: &MetricTable) -> Vec<usize> {
+    let widest = |column: &content::MetricColumn| {
+        column.cells.iter().map(String::len).fold(column.short_heading.len(), usize::max)
+    };
+    table.columns.iter().map(|column| widest(column) + SPACES_BETWEEN_COLUMNS).collect()
 }
 
-fn print_table(page: &mut Page, table: &Table, names: &[String]) {
+fn print_table(page: &mut Page, table: &MetricTable, names: &[String]) {
     let (widths, name_width) =
         (column_widths(table), names.iter().map(|name| safe::columns(name)).max().unwrap_or_default());
     let line = |name: &str, cells: &[&str]| {
@@ -86,9 +92,13 @@ fn print_table(page: &mut Page, table: &Table, names: &[String]) {
         format!("  {}{cells}", padded(name, name_width))
     };
     page.heading(&table.title.to_uppercase(), "");
-    page.styled_line(Tone::Dim, &line("", &table.columns.iter().map(|column| column.short).collect::<Vec<_>>()), "");
+    page.styled_line(
+        Tone::Dim,
+        &line("", &table.columns.iter().map(|column| column.short_heading).collect::<Vec<_>>()),
+        "",
+    );
     table.rows().for_each(|(index, cells)| page.line(&line(&names[index], &cells)));
-    page.paragraph("  ", &table.legend(|column| column.short));
+    page.paragraph("  ", &table.legend(|column| column.short_heading));
 }
 
 fn print_assumptions(page: &mut Page, comparison: &Comparison) {

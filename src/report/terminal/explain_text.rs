@@ -13,11 +13,11 @@ pub fn render(outcome: &Outcome, chains: &[(Reason, Vec<Step>)], look: impl Into
     let mut page = Page::new(look);
     let about = format!("{}, {}, seed {}", outcome.scenario.name, outcome.strategy, outcome.seed);
     if chains.is_empty() {
-        page.styled_line(Tone::Good, "nothing to explain: ", &format!("no invariant was violated ({about})"));
+        page.styled_line(Tone::Success, "nothing to explain: ", &format!("no invariant was violated ({about})"));
     }
     let findings: Vec<_> = outcome.findings.iter().filter(|finding| !finding.chain.is_empty()).collect();
     for finding in findings.iter().filter(|finding| finding.workload.is_some() && !chains.is_empty()) {
-        page.styled_paragraph(Tone::Bad, &format!("{}: ", finding.severity.name()), &finding.title());
+        page.styled_paragraph(Tone::Failure, &format!("{}: ", finding.severity.name()), &finding.title());
         page.paragraph("  ", &finding.description());
         finding.chain.iter().for_each(|line| page.paragraph("    ", &timed(line)));
         page.blank_line();
@@ -26,7 +26,7 @@ pub fn render(outcome: &Outcome, chains: &[(Reason, Vec<Step>)], look: impl Into
         if index > 0 {
             page.blank_line();
         }
-        page.styled_line(Tone::Bad, &format!("{}: ", reason.law), "");
+        page.styled_line(Tone::Failure, &format!("{}: ", reason.law), "");
         page.paragraph("  ", &format!("{} ({about})", reason.message));
         for step in steps {
             let margin = "  ".repeat(step.depth + 1);

@@ -4,18 +4,19 @@
 use std::collections::BTreeMap;
 
 use super::look::Look;
-use super::page::{DEFAULT_COLUMNS, Page, Tone};
-use crate::base::ColdSort;
+use super::page::{DEFAULT_TERMINAL_COLUMNS, Page, Tone};
+use crate::base::DynSort;
 use crate::fidelity::report::{Coverage, Family, Fidelity, Figure, PublicCase, Setting, Totals, Verdict};
 use crate::fidelity::row::{Aspect, Unit};
 use crate::report::figures::counted;
 use crate::report::safe::{columns, padded};
 
-/// Column widths of a metric's name, measured values, simulated median and simulated range.
-const NAME_COLUMNS: usize = 29;
-const MEASURED_COLUMNS: usize = 14;
-const MEDIAN_COLUMNS: usize = 6;
-const RANGE_COLUMNS: usize = 15;
+/// The widths of the table's columns, in characters: metric name, measured values, simulated median and simulated
+/// range.
+const METRIC_NAME_COLUMN_WIDTH: usize = 29;
+const MEASURED_VALUES_COLUMN_WIDTH: usize = 14;
+const MEDIAN_COLUMN_WIDTH: usize = 6;
+const RANGE_COLUMN_WIDTH: usize = 15;
 
 /// Renders the report at the width that `look` gives. Every line ends with a newline.
 pub fn render(fidelity: &Fidelity, look: impl Into<Look>) -> String {
@@ -38,16 +39,16 @@ fn print_verdict(page: &mut Page, fidelity: &Fidelity) {
             1 => "the simulation matches the one measured metric that was compared".to_owned(),
             rows => format!("the simulation matches the measurements for all {} compared", counted(rows, "metric")),
         };
-        page.styled_line(Tone::Good, "✓ FITS: ", &all);
+        page.styled_line(Tone::Success, "✓ FITS: ", &all);
     } else if rows.judged == 0 {
-        page.styled_line(Tone::Doubt, "? UNDECIDED: ", "no measurements could be compared with the simulation");
+        page.styled_line(Tone::Warning, "? UNDECIDED: ", "no measurements could be compared with the simulation");
     } else {
         let metrics = counted(rows.judged, "metric");
         let told = match rows.off + rows.too_wide {
             0 => format!("each of the {metrics} compared fits, but the simulated spread does not"),
             failing => format!("the simulation differs from the measurements for {failing} of {metrics} compared"),
         };
-        page.styled_line(Tone::Bad, "✗ DOES NOT FIT: ", &told);
+        page.styled_line(Tone::Failure, "✗ DOES NOT FIT: ", &told);
     }
     if let Some(first) = &fidelity.first {
         page.paragraph("  first mismatch: ", first);
@@ -76,15 +77,15 @@ fn print_table(page: &mut Page, setting: &Setting) {
     print_row(page, Some(Tone::Dim), head.map(str::to_owned), "");
     for row in &setting.rows {
         let tone = match row.verdict {
-            Verdict::Off | Verdict::TooWide => Some(Tone::Bad),
+            Verdict::Off | Verdict::TooWide => Some(Tone::Failure),
             Verdict::Fits | Verdict::NotJudged | Verdict::Fitted => None,
         };
         let cells = [
             row.name.clone(),
-            measured_text(row),
+            format_measured_values(row),
             format_value(row.median, row.unit),
-            simulated_range(row),
-            p_value(row),
+            format_simulated_range(row),
+            p_value_cell_text(row),
         ];
         print_row(page, tone, cells, verdict_label(row.verdict));
     }
@@ -94,12 +95,15 @@ fn print_table(page: &mut Page, setting: &Setting) {
 fn print_row(page: &mut Page, tone: Option<Tone>, [name, measured, median, range, p]: [String; 5], verdict: &str) {
     let right = |text: &str, room: usize| format!("{}{text}", " ".repeat(room.saturating_sub(columns(text))));
     let end = if p.is_empty() { verdict.to_owned() } else { format!("{} {verdict}", right(&p, 5)) };
-    let (measured, median, range) =
-        (right(&measured, MEASURED_COLUMNS), right(&median, MEDIAN_COLUMNS), right(&range, RANGE_COLUMNS));
+    let (measured, median, range) = (
+        right(&measured, MEASURED_VALUES_COLUMN_WIDTH),
+        right(&median, MEDIAN_COLUMN_WIDTH),
+        right(&range, RANGE_COLUMN_WIDTH),
+    );
     let cells = format!("{measured} {median} {range} {end}");
-    let lines = match page.columns() < DEFAULT_COLUMNS {
+    let lines = match page.columns() < DEFAULT_TERMINAL_COLUMNS {
         true => vec![format!("  {name}"), format!("    {cells}")],
-        false => vec![format!("  {} {cells}", padded(&name, NAME_COLUMNS))],
+        false => vec![format!("  {} {cells}", padded(&name, METRIC_NAME_COLUMN_WIDTH))],
     };
     for line in lines {
         match tone {
@@ -121,20 +125,20 @@ const fn verdict_label(verdict: Verdict) -> &'static str {
 
 /// Formats the measured values that were compared (all values if none was): as a list, or as a range if that is too
 /// wide.
-fn measured_text(row: &Figure) -> String {
+fn format_measured_values(row: &Figure) -> String {
     let judged = row.measured.iter().zip(&row.judged).filter(|(_, judged)| **judged).map(|(value, _)| *value);
     let mut values: Vec<Option<f64>> = judged.collect();
     if values.is_empty() {
         values.clone_from(&row.measured);
     }
     // Events that never occurred sort last, as in the statistical test.
-    values.cold_sort_by(|one, other| one.unwrap_or(f64::INFINITY).total_cmp(&other.unwrap_or(f64::INFINITY)));
+    values.dyn_sort_by(|one, other| one.unwrap_or(f64::INFINITY).total_cmp(&other.unwrap_or(f64::INFINITY)));
     let each: Vec<String> = values.iter().map(|value| format_value(*value, row.unit)).collect();
     let list = each.join(" ");
     match (each.first(), each.last()) {
-        (Some(_), Some(_)) if columns(&list) <= MEASURED_COLUMNS => list,
+        (Some(_), Some(_)) if columns(&list) <= MEASURED_VALUES_COLUMN_WIDTH => list,
         (Some(first), Some(last)) if first == last => format!("all {first}"),
-        (Some(first), Some(last)) => format_range(first, last, MEASURED_COLUMNS),
+        (Some(first), Some(last)) => format_range(first, last, MEASURED_VALUES_COLUMN_WIDTH),
         (None, _) | (_, None) => String::new(),
     }
 }
@@ -145,10 +149,10 @@ fn format_range(from: &str, to: &str, max_columns: usize) -> String {
     if columns(&wide) <= max_columns { wide } else { format!("{from}..{to}") }
 }
 
-fn simulated_range(row: &Figure) -> String {
+fn format_simulated_range(row: &Figure) -> String {
     match (row.low, row.high) {
         (Some(low), Some(high)) => {
-            format_range(&format_value(Some(low), row.unit), &format_value(Some(high), row.unit), RANGE_COLUMNS)
+            format_range(&format_value(Some(low), row.unit), &format_value(Some(high), row.unit), RANGE_COLUMN_WIDTH)
         }
         (None, _) | (_, None) => String::new(),
     }
@@ -168,7 +172,7 @@ fn format_value(value: Option<f64>, unit: Unit) -> String {
     }
 }
 
-fn p_value(row: &Figure) -> String {
+fn p_value_cell_text(row: &Figure) -> String {
     match (row.verdict, row.p) {
         (Verdict::NotJudged | Verdict::Fitted, _) | (_, None) => String::new(),
         (_, Some(p)) => format_p_value(p),
@@ -192,7 +196,7 @@ fn print_public_cases(page: &mut Page, cases: &[PublicCase]) {
     page.heading("PUBLIC CASES", &format!("{} of {} match the simulation", cases.len() - failing, cases.len()));
     for case in cases {
         page.blank_line();
-        let (tone, mark) = if case.fits { (Tone::Good, "  ✓ ") } else { (Tone::Bad, "  ✗ ") };
+        let (tone, mark) = if case.fits { (Tone::Success, "  ✓ ") } else { (Tone::Failure, "  ✗ ") };
         page.styled_line(tone, mark, &case.name);
         page.paragraph("      expected: ", &case.expected);
         page.paragraph("      simulated: ", &case.simulated);
@@ -228,7 +232,7 @@ fn print_coverage(page: &mut Page, tests: &[Coverage]) {
             format_p_value(test.p_many),
             if test.fits { "fits" } else { "OFF" },
         );
-        if test.fits { page.line(&line) } else { page.styled_line(Tone::Bad, &line, "") }
+        if test.fits { page.line(&line) } else { page.styled_line(Tone::Failure, &line, "") }
     }
 }
 

@@ -1,12 +1,12 @@
 //! Terminal report of the findings of a scenario's static checks.
 
-use super::page::{DEFAULT_COLUMNS, Page, clamp_width};
+use super::page::{DEFAULT_TERMINAL_COLUMNS, Page, clamp_width};
 use crate::prove::checks::Finding;
 
 /// A finding, with the names of the other workloads that have the same finding.
 pub struct Shared<'a> {
     finding: &'a Finding,
-    others: Vec<&'a str>,
+    other_workloads: Vec<&'a str>,
 }
 
 /// Groups findings of the same rule whose messages differ only in the first quoted name.
@@ -21,8 +21,8 @@ pub fn shared(findings: &[Finding]) -> Vec<Shared<'_>> {
                 && split_at_backquoted_name(&other.message).1 == rest
         };
         match all.iter_mut().find(same) {
-            Some(first) => first.others.push(name),
-            None => all.push(Shared { finding, others: Vec::new() }),
+            Some(first) => first.other_workloads.push(name),
+            None => all.push(Shared { finding, other_workloads: Vec::new() }),
         }
     }
     all
@@ -37,7 +37,7 @@ fn split_at_backquoted_name(message: &str) -> (&str, (&str, &str)) {
 
 /// Renders each finding with its suggested fix. Returns an empty string if there are no findings.
 pub fn render(findings: &[Finding]) -> String {
-    render_within(findings, DEFAULT_COLUMNS)
+    render_within(findings, DEFAULT_TERMINAL_COLUMNS)
 }
 
 /// [`render`] for a terminal that is `columns` wide.
@@ -50,12 +50,13 @@ pub fn render_within(findings: &[Finding], columns: usize) -> String {
 /// Prints each finding, followed by its suggested fix.
 pub(in crate::report) fn print_findings(page: &mut Page, findings: &[Finding]) {
     /// The maximum number of other workloads that are named for one finding.
-    const NAMED_MAX: usize = 6;
-    for Shared { finding, others } in shared(findings) {
+    const MAX_WORKLOADS_LISTED_PER_FINDING: usize = 6;
+    for Shared { finding, other_workloads: others } in shared(findings) {
         page.paragraph("  note: ", &format!("{} ({})", finding.message, finding.rule));
         if !others.is_empty() {
-            let names: Vec<String> = others.iter().take(NAMED_MAX).map(|name| format!("`{name}`")).collect();
-            let more = match others.len().saturating_sub(NAMED_MAX) {
+            let names: Vec<String> =
+                others.iter().take(MAX_WORKLOADS_LISTED_PER_FINDING).map(|name| format!("`{name}`")).collect();
+            let more = match others.len().saturating_sub(MAX_WORKLOADS_LISTED_PER_FINDING) {
                 0 => String::new(),
                 more => format!(" and {more} more"),
             };

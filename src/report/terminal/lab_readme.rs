@@ -3,39 +3,39 @@
 use crate::lab::{ANSWERS_FILE, EditablePart, LabDefinition, RUNBOOK_FILE, SCENARIO_FILE};
 use crate::report::safe::wrapped;
 
-use super::page::DEFAULT_COLUMNS;
+use super::page::DEFAULT_TERMINAL_COLUMNS;
 
 /// Renders everything that a student needs for the lab, in Markdown that also reads well in a terminal.
-pub(crate) fn readme(lab: &LabDefinition) -> String {
+pub(crate) fn render_lab_readme(lab: &LabDefinition) -> String {
     let mut parts = vec![format!("# Lab {}: {}", lab.id(), lab.title)];
-    let time = (lab.minutes > 0).then(|| format!("About {} minutes. ", lab.minutes));
+    let time = (lab.estimated_minutes > 0).then(|| format!("About {} minutes. ", lab.estimated_minutes));
     let book = match (lab.chapter.as_str(), lab.number) {
         ("", _) => String::new(),
         (chapter, Some(_)) => format!("The Kubernetes Workshop, chapter 18: {chapter}. "),
         (chapter, None) => format!("{chapter}. "),
     };
-    parts.push(paragraph(&format!(
+    parts.push(wrap_paragraph(&format!(
         "{}{book}Run all commands in this directory. Everything is simulated, so you need no cluster.",
         time.unwrap_or_default()
     )));
-    parts.push(lab.task.trim_end().to_owned());
-    parts.push(format!("## What you may change\n\n{}", editable_files(lab)));
-    parts.push(format!("## Check your work\n\n{}", commands(lab)));
-    if !lab.real.is_empty() {
-        parts.push(format!("## On a real cluster\n\n{}", code_block(&lab.real)));
+    parts.push(lab.instructions.trim_end().to_owned());
+    parts.push(format!("## What you may change\n\n{}", editable_files_markdown(lab)));
+    parts.push(format!("## Check your work\n\n{}", commands_section_markdown(lab)));
+    if !lab.real_cluster_commands.is_empty() {
+        parts.push(format!("## On a real cluster\n\n{}", code_block(&lab.real_cluster_commands)));
     }
     parts.join("\n\n") + "\n"
 }
 
-fn paragraph(text: &str) -> String {
-    wrapped(text, DEFAULT_COLUMNS).join("\n")
+fn wrap_paragraph(text: &str) -> String {
+    wrapped(text, DEFAULT_TERMINAL_COLUMNS).join("\n")
 }
 
 fn code_block(text: &str) -> String {
     text.lines().map(|line| format!("    {line}")).collect::<Vec<_>>().join("\n")
 }
 
-fn editable_files(lab: &LabDefinition) -> String {
+fn editable_files_markdown(lab: &LabDefinition) -> String {
     let mut lines = Vec::new();
     for file in lab.files_to_edit() {
         match lab.editable.get(file) {
@@ -52,13 +52,15 @@ fn editable_files(lab: &LabDefinition) -> String {
     lines.join("\n")
 }
 
-fn commands(lab: &LabDefinition) -> String {
-    let mut run = format!("rollproof run {}", if lab.start.contains_key(SCENARIO_FILE) { SCENARIO_FILE } else { "." });
-    run.extend(lab.to.iter().map(|to| format!(" --to {to}")));
-    if lab.start.contains_key(RUNBOOK_FILE) {
+fn commands_section_markdown(lab: &LabDefinition) -> String {
+    let mut run =
+        format!("rollproof run {}", if lab.starting_files.contains_key(SCENARIO_FILE) { SCENARIO_FILE } else { "." });
+    run.extend(lab.target_version.iter().map(|to| format!(" --to {to}")));
+    if lab.starting_files.contains_key(RUNBOOK_FILE) {
         run.push_str(&format!(" --runbook {RUNBOOK_FILE}"));
     }
-    let in_shell = lab.start.contains_key(RUNBOOK_FILE).then_some(" In `rollproof shell`, type `replay` instead.");
+    let in_shell =
+        lab.starting_files.contains_key(RUNBOOK_FILE).then_some(" In `rollproof shell`, type `replay` instead.");
     [
         code_block(
             "rollproof lab check    # says whether you pass, and why not\n\
@@ -66,7 +68,7 @@ fn commands(lab: &LabDefinition) -> String {
         ),
         "To simulate one upgrade and read its report:".to_owned(),
         code_block(&format!("{run} --write html")),
-        paragraph(&format!(
+        wrap_paragraph(&format!(
             "That also writes a replay, an animation of the nodes, pods and requests. Open report.html, in the \
              directory printed after `written:`, in a browser.{}",
             in_shell.unwrap_or_default()

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::command::shell_quoted_line;
-use super::lab_readme::readme;
+use super::lab_readme::render_lab_readme;
 use super::look::Look;
 use super::page::{Page, Tone};
 use crate::lab::{
@@ -12,15 +12,15 @@ use crate::lab::{
 };
 use crate::report::figures::timed;
 
-/// The most changed keys that a check lists. Deleting one object changes dozens.
-const CHANGED_KEYS_SHOWN: usize = 10;
+/// The maximum number of changed keys that `lab check` lists. Deleting one object changes dozens of keys.
+const MAX_LISTED_CHANGED_KEYS: usize = 10;
 
 /// Lists all labs.
 pub fn list(look: impl Into<Look>) -> String {
     let mut page = Page::new(look);
-    page.styled_line(Tone::Head, &format!("      {:<48} {:<15} minutes", "lab", "chapter 18"), "");
+    page.styled_line(Tone::Heading, &format!("      {:<48} {:<15} minutes", "lab", "chapter 18"), "");
     for lab in builtin::all_labs() {
-        page.line(&format!("{:>4}  {:<48} {:<15} {:>7}", lab.id(), lab.title, lab.chapter, lab.minutes));
+        page.line(&format!("{:>4}  {:<48} {:<15} {:>7}", lab.id(), lab.title, lab.chapter, lab.estimated_minutes));
     }
     page.blank_line();
     page.line("Start the first lab with `rollproof lab start 1 lab-1`.");
@@ -32,15 +32,15 @@ pub fn begin((number, lab): (usize, &Lab), folder: &str, file: &str, look: impl 
     let look = look.into();
     let mut page = Page::new(look);
     page.paragraph("", &format!("Edit {folder}/{file}."));
-    instructions(&lab.to_numbered_definition(number), look) + &page.finish()
+    render_lab_instructions(&lab.to_numbered_definition(number), look) + &page.finish()
 }
 
 /// The lab's README, followed by an empty line.
-pub(crate) fn instructions(lab: &LabDefinition, look: Look) -> String {
+pub(crate) fn render_lab_instructions(lab: &LabDefinition, look: Look) -> String {
     let mut page = Page::new(look);
-    for line in readme(lab).lines() {
+    for line in render_lab_readme(lab).lines() {
         match line.strip_prefix("# ").or_else(|| line.strip_prefix("## ")) {
-            Some(heading) => page.styled_line(Tone::Head, heading, ""),
+            Some(heading) => page.styled_line(Tone::Heading, heading, ""),
             None => page.line(line),
         }
     }
@@ -61,8 +61,8 @@ pub fn hint((number, of): (usize, usize), hint: &str, look: impl Into<Look>) -> 
 pub(crate) fn hint_with_edits(hint: &Hint) -> String {
     let mut parts = vec![hint.text.clone()];
     for edit in &hint.edits {
-        let (file, new) = (&edit.file, edit.with.trim_matches('\n'));
-        parts.push(match edit.replace.as_deref().map(|old| old.trim_matches('\n')) {
+        let (file, new) = (&edit.file, edit.new_text.trim_matches('\n'));
+        parts.push(match edit.old_text.as_deref().map(|old| old.trim_matches('\n')) {
             None => format!("At the end of {file}, add:\n\n{new}"),
             Some(old) if new.is_empty() => format!("In {file}, remove:\n\n{old}"),
             Some(old) => format!("In {file}, replace:\n\n{old}\n\nwith:\n\n{new}"),
@@ -82,23 +82,23 @@ pub(crate) fn render_grade(lab: &LabDefinition, grade: &Grade, dir: &Path, look:
     let failed = format!("✗ lab {}: ", lab.id());
     match grade {
         Grade::Passed => print_passed_lab(lab, dir, &mut page),
-        Grade::Changed(keys) => {
-            page.styled_line(Tone::Bad, &failed, "this lab does not allow these changes; undo them");
-            keys.iter().take(CHANGED_KEYS_SHOWN).for_each(|key| page.paragraph("    ", key));
-            page.append_omitted_count("    ", keys.len().saturating_sub(CHANGED_KEYS_SHOWN), "");
+        Grade::LockedItemsChanged(keys) => {
+            page.styled_line(Tone::Failure, &failed, "this lab does not allow these changes; undo them");
+            keys.iter().take(MAX_LISTED_CHANGED_KEYS).for_each(|key| page.paragraph("    ", key));
+            page.append_omitted_count("    ", keys.len().saturating_sub(MAX_LISTED_CHANGED_KEYS), "");
             page.line("  You may change:");
             let answers = (!lab.questions.is_empty()).then(|| crate::lab::ANSWERS_FILE.to_owned());
             lab.editable_keys_and_files().iter().chain(&answers).for_each(|key| page.paragraph("    ", key));
         }
         Grade::Unanswered(questions) => {
-            page.styled_line(Tone::Bad, &failed, "these answers are missing or incorrect");
+            page.styled_line(Tone::Failure, &failed, "these answers are missing or incorrect");
             for question in questions {
                 page.paragraph("    ", &format!("{}: {}", question.key, question.text.replace('\n', " ")));
             }
         }
-        Grade::Fails(shortfall) => {
-            page.styled_line(Tone::Bad, &format!("✗ lab {} still fails: ", lab.id()), "the goal is not met");
-            print_indented_paragraphs(&shortfall.why, &mut page);
+        Grade::GoalMissed(shortfall) => {
+            page.styled_line(Tone::Failure, &format!("✗ lab {} still fails: ", lab.id()), "the goal is not met");
+            print_indented_paragraphs(&shortfall.reason, &mut page);
             for line in shortfall.counterexample.iter().flat_map(|found| &found.chain) {
                 page.line(&format!("    {}", timed(line).trim_start()));
             }
@@ -119,9 +119,9 @@ fn print_indented_paragraphs(text: &str, page: &mut Page) {
 }
 
 fn print_passed_lab(lab: &LabDefinition, dir: &Path, page: &mut Page) {
-    page.styled_line(Tone::Good, &format!("✓ lab {} passes: ", lab.id()), &lab.title);
+    page.styled_line(Tone::Success, &format!("✓ lab {} passes: ", lab.id()), &lab.title);
     print_indented_paragraphs(&lab.explanation, page);
-    let Some(next) = &lab.next else { return };
+    let Some(next) = &lab.next_lab else { return };
     let (argument, name, title) = match (&lab.folder, builtin::find_lab_by_name(next)) {
         (Some(folder), _) => (folder.with_file_name(next).to_string_lossy().into_owned(), next.clone(), String::new()),
         (None, Some(next)) => (next.id(), next.id(), format!(": {}", next.title)),
@@ -147,10 +147,11 @@ pub(crate) fn render_solutions(labs: &[LabWithDefects], look: Look) -> String {
         if place > 0 {
             page.blank_line();
         }
-        page.styled_line(Tone::Head, &format!("Lab {}: {}", lab.id(), lab.title), "");
-        for (file, solved) in &lab.solution {
-            // The order of a runbook's commands matters, and a diff of moved lines hides it.
-            let lines = match lab.start.get(file).filter(|_| file != RUNBOOK_FILE) {
+        page.styled_line(Tone::Heading, &format!("Lab {}: {}", lab.id(), lab.title), "");
+        for (file, solved) in &lab.solution_files {
+            // Show a runbook in full instead of as a diff, because a diff of moved lines hides the order of the
+            // commands.
+            let lines = match lab.starting_files.get(file).filter(|_| file != RUNBOOK_FILE) {
                 Some(start) => changes(start, solved),
                 None => solved.lines().map(str::to_owned).collect(),
             };
@@ -161,11 +162,11 @@ pub(crate) fn render_solutions(labs: &[LabWithDefects], look: Look) -> String {
         }
         reference_answers_file(&lab.questions).lines().for_each(|line| page.line(&format!("    {line}")));
         if defects.is_empty() {
-            page.styled_line(Tone::Good, "  ✓ ", "this solution was just checked and passes");
+            page.styled_line(Tone::Success, "  ✓ ", "this solution was just checked and passes");
         }
         for defect in defects {
             let mut lines = defect.lines();
-            page.styled_paragraph(Tone::Bad, "  ✗ ", lines.next().unwrap_or_default());
+            page.styled_paragraph(Tone::Failure, "  ✗ ", lines.next().unwrap_or_default());
             lines.for_each(|line| page.line(&format!("    {line}")));
         }
         print_indented_paragraphs(&lab.explanation, &mut page);

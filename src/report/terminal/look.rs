@@ -1,6 +1,6 @@
 //! Terminal settings for text reports: colour and width.
 
-use super::page::DEFAULT_COLUMNS;
+use super::page::DEFAULT_TERMINAL_COLUMNS;
 
 /// The colour setting and width of a terminal. A `bool` converts to 80 columns with (`true`) or without (`false`)
 /// colour.
@@ -14,7 +14,7 @@ pub struct Look {
 
 impl From<bool> for Look {
     fn from(color: bool) -> Look {
-        Look { color, columns: DEFAULT_COLUMNS }
+        Look { color, columns: DEFAULT_TERMINAL_COLUMNS }
     }
 }
 

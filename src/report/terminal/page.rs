@@ -8,7 +8,7 @@ use super::look::Look;
 use crate::report::safe::{broken, columns, escaped, wrapped};
 
 /// The default line width, used when the terminal's width is unknown.
-pub(crate) const DEFAULT_COLUMNS: usize = 80;
+pub(crate) const DEFAULT_TERMINAL_COLUMNS: usize = 80;
 
 /// Clamps a terminal's width: longer lines are hard to read, and tables do not fit in shorter ones.
 pub(crate) fn clamp_width(columns: usize) -> usize {
@@ -18,25 +18,25 @@ pub(crate) fn clamp_width(columns: usize) -> usize {
 /// The purpose of a text colour. Colour only reinforces what the text already says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Tone {
-    /// Success.
-    Good,
-    /// A failure or request loss.
-    Bad,
-    /// A warning or an undecided result.
-    Doubt,
-    /// A heading.
-    Head,
-    /// Secondary information.
+    /// The colour for a success.
+    Success,
+    /// The colour for a failure or request loss.
+    Failure,
+    /// The colour for a warning or an undecided result.
+    Warning,
+    /// The style for a heading.
+    Heading,
+    /// The style for secondary information.
     Dim,
 }
 
 impl Tone {
     fn ansi_style(self) -> Ink {
         match self {
-            Tone::Good => AnsiColor::Green.on_default().bold(),
-            Tone::Bad => AnsiColor::Red.on_default().bold(),
-            Tone::Doubt => AnsiColor::Yellow.on_default().bold(),
-            Tone::Head => Ink::new().bold(),
+            Tone::Success => AnsiColor::Green.on_default().bold(),
+            Tone::Failure => AnsiColor::Red.on_default().bold(),
+            Tone::Warning => AnsiColor::Yellow.on_default().bold(),
+            Tone::Heading => Ink::new().bold(),
             Tone::Dim => Ink::new().dimmed(),
         }
     }
@@ -62,7 +62,7 @@ impl Page {
         Page { text: String::new(), color, columns }
     }
 
-    /// The maximum line width.
+    /// The maximum line width of the report, in columns.
     pub(crate) const fn columns(&self) -> usize {
         self.columns
     }
@@ -71,7 +71,7 @@ impl Page {
     pub(crate) fn heading(&mut self, title: &str, summary: &str) {
         self.text.push('\n');
         let gap = if summary.is_empty() { "" } else { "  " };
-        self.styled_line(Tone::Head, title, &format!("{gap}{summary}"));
+        self.styled_line(Tone::Heading, title, &format!("{gap}{summary}"));
     }
 
     /// Appends a line, escaping control characters and wrapping it if necessary.

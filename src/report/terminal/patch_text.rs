@@ -11,18 +11,18 @@ use crate::report::figures::{count, counted};
 use crate::report::safe::columns;
 use crate::sim::outcome::Verdict;
 
-/// The most objects or workloads that one sentence names.
-const NAMES_MAX: usize = 4;
-/// The most manual changes that are printed.
-const MANUAL_MAX: usize = 20;
+/// The maximum number of objects or workloads that one sentence names.
+const MAX_LISTED_NAMES: usize = 4;
+const MAX_LISTED_MANUAL_CHANGES: usize = 20;
 
-/// A patch, its verdicts, and where it was written. It is the `patch` object of the JSON result.
+/// A manifest patch, its verdicts, and the folder it was written to. Serialized as the `patch` object of the JSON
+/// result.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct Delivery<'p> {
-    /// `None` if the patch was not written.
+    /// The folder that the patch was written to. `None` if the patch was not written.
     pub folder: Option<String>,
-    /// The patch.
+    /// The patch that contains the suggested manifest changes.
     #[serde(flatten)]
     pub patch: &'p Patch,
     /// The patch's verdicts, if it was simulated.
@@ -43,21 +43,21 @@ pub struct Procedure {
 }
 
 impl Procedure {
-    /// A procedure without commands is an instruction in words.
+    /// Creates a way to apply a patch. If `commands` is empty, `purpose` is an instruction to follow by hand.
     pub fn new(purpose: &str, commands: Vec<Vec<String>>) -> Procedure {
         Procedure { purpose: purpose.to_owned(), commands }
     }
 }
 
 impl<'p> Delivery<'p> {
-    /// A patch that was not written.
+    /// Describes a patch that has not been written to a folder.
     pub const fn new(patch: &'p Patch, verified: Option<&'p Verified>) -> Delivery<'p> {
         Delivery { folder: None, patch, verified, apply: Vec::new() }
     }
 }
 
-/// A line for the top of the page if a written patch alone has another verdict than all changes together, or else
-/// nothing.
+/// A warning line for the top of the report if the written patch alone gives another verdict than `complete`, the
+/// verdict with the manual changes too. Empty otherwise.
 pub fn headline(delivery: &Delivery<'_>, complete: Verdict, look: Look) -> String {
     let verdict = delivery.verified.map_or(complete, |verified| verified.patch_only.verdict);
     if delivery.folder.is_none() || delivery.patch.manual.is_empty() || verdict == complete {
@@ -70,7 +70,7 @@ pub fn headline(delivery: &Delivery<'_>, complete: Verdict, look: Look) -> Strin
     page.finish()
 }
 
-/// The section, to follow the page of [`advise_text`](crate::report::advise_text).
+/// Renders the PATCH section, which is printed after the report of [`advise_text`](crate::report::advise_text).
 pub fn render(delivery: &Delivery<'_>, look: Look) -> String {
     let (Delivery { patch, verified, .. }, mut page) = (delivery, Page::new(look));
     let total = patch.included.len() + patch.manual.len();
@@ -86,8 +86,12 @@ pub fn render(delivery: &Delivery<'_>, look: Look) -> String {
         page.blank_line();
         page.line("  Left to do by hand:");
     }
-    patch.manual.iter().take(MANUAL_MAX).for_each(|change| page.paragraph("  - ", &change.instruction));
-    page.append_omitted_count("  ", patch.manual.len().saturating_sub(MANUAL_MAX), " (see --output json)");
+    patch.manual.iter().take(MAX_LISTED_MANUAL_CHANGES).for_each(|change| page.paragraph("  - ", &change.instruction));
+    page.append_omitted_count(
+        "  ",
+        patch.manual.len().saturating_sub(MAX_LISTED_MANUAL_CHANGES),
+        " (see --output json)",
+    );
     if delivery.folder.is_some() {
         print_instructions(&mut page, delivery);
     }
@@ -111,7 +115,7 @@ fn print_instructions(page: &mut Page, Delivery { patch, apply, .. }: &Delivery<
     for note in &patch.notes {
         page.paragraph(
             "  - ",
-            &format!("{}: {}", abbreviated_list(&note.objects, NAMES_MAX, "more object"), note.message),
+            &format!("{}: {}", abbreviated_list(&note.objects, MAX_LISTED_NAMES, "more object"), note.message),
         );
     }
     for procedure in apply {
@@ -150,9 +154,9 @@ fn wrap_command(words: &[String], width: usize) -> Vec<String> {
 
 const fn verdict_label(verdict: Verdict) -> (Tone, &'static str) {
     match verdict {
-        Verdict::Holds => (Tone::Good, "✓ HOLDS"),
-        Verdict::Refuted => (Tone::Bad, "✗ REFUTED"),
-        Verdict::Undecided => (Tone::Doubt, "? UNDECIDED"),
+        Verdict::Holds => (Tone::Success, "✓ HOLDS"),
+        Verdict::Refuted => (Tone::Failure, "✗ REFUTED"),
+        Verdict::Undecided => (Tone::Warning, "? UNDECIDED"),
     }
 }
 
@@ -165,7 +169,7 @@ fn print_patch_test_result(page: &mut Page, trial: &Trial, condition: &str) {
             "    ",
             &format!(
                 "still at risk of dropping requests: {}",
-                abbreviated_list(&trial.affected, NAMES_MAX, "more workload")
+                abbreviated_list(&trial.affected, MAX_LISTED_NAMES, "more workload")
             ),
         );
     } else if let Some(objection) = trial.caveats.objection().filter(|_| trial.figures.failing == 0) {

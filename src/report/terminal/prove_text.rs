@@ -1,6 +1,6 @@
 //! Terminal report of `prove`: the verdict and its scope, the counterexample, the search and the failure probability.
 
-use super::page::{DEFAULT_COLUMNS, Page, Tone, clamp_width};
+use super::page::{DEFAULT_TERMINAL_COLUMNS, Page, Tone, clamp_width};
 use super::text::Style;
 use super::{command, findings_text};
 use crate::prove::Proof;
@@ -14,13 +14,13 @@ use crate::report::sections::{caveats, risk_text};
 use crate::sim::outcome::Verdict;
 
 /// The maximum number of fault kinds that are listed for each stage of the search.
-const FAULT_KINDS_MAX: usize = 6;
+const MAX_LISTED_FAULT_KINDS: usize = 6;
 /// The number of lines that are printed from the end of the counterexample's transcript.
-const TRANSCRIPT_LINES: usize = 10;
+const TRANSCRIPT_TAIL_LINE_COUNT: usize = 10;
 
 /// Renders the proof in lines of at most 80 columns. Every line ends with a newline.
 pub fn render(proof: &Proof, style: &Style) -> String {
-    render_within(proof, style, DEFAULT_COLUMNS)
+    render_within(proof, style, DEFAULT_TERMINAL_COLUMNS)
 }
 
 /// [`render`] for a terminal that is `columns` wide.
@@ -29,8 +29,8 @@ pub fn render_within(proof: &Proof, style: &Style, columns: usize) -> String {
     print_verdict(&mut page, proof);
     if !proof.findings.is_empty() {
         page.blank_line();
-        let listing = FindingListOptions { counts_requests: false, is_complete: false };
-        finding_list::print_section(&mut page, &proof.findings.iter().collect::<Vec<_>>(), listing);
+        let listing = FindingListOptions { shows_lost_requests: false, lists_all: false };
+        finding_list::print_findings_section(&mut page, &proof.findings.iter().collect::<Vec<_>>(), listing);
     }
     risk_text::print_flaws(&mut page, proof);
     risk_text::print_residual_risks(&mut page, proof);
@@ -89,9 +89,9 @@ fn next_steps(proof: &Proof) -> Vec<String> {
 
 fn print_verdict(page: &mut Page, proof: &Proof) {
     let (tone, head) = match proof.verdict {
-        Verdict::Holds => (Tone::Good, "✓ HOLDS: "),
-        Verdict::Refuted => (Tone::Bad, "✗ REFUTED: "),
-        Verdict::Undecided => (Tone::Doubt, "? UNDECIDED: "),
+        Verdict::Holds => (Tone::Success, "✓ HOLDS: "),
+        Verdict::Refuted => (Tone::Failure, "✗ REFUTED: "),
+        Verdict::Undecided => (Tone::Warning, "? UNDECIDED: "),
     };
     page.styled_line(tone, head, &format!("{}, {}", proof.scenario.name, proof.strategy));
     // Only an undecided proof needs the summary sentence. The lines per fault count and the list of avoidable harm
@@ -103,10 +103,10 @@ fn print_verdict(page: &mut Page, proof: &Proof) {
     for missing in &proof.undecided {
         page.paragraph("  - ", missing);
     }
-    caveats::print_section(page, &proof.caveats, &proof.existing_problems, proof.verdict);
+    caveats::print_caveats_section(page, &proof.caveats, &proof.existing_problems, proof.verdict);
 }
 
-fn scope_text(proof: &Proof) -> String {
+fn describe_proof_scope(proof: &Proof) -> String {
     let scope = &proof.scope;
     let laws = match &scope.laws {
         Some(laws) => format!("invariants: {}", laws.join(", ")),
@@ -152,7 +152,7 @@ fn print_counterexample(page: &mut Page, counterexample: &Counterexample) {
     page.paragraph("  violation: ", &counterexample.message);
     counterexample.runbook.iter().for_each(|line| page.paragraph("  runbook: ", &line.to_string()));
     page.blank_line();
-    let from = counterexample.transcript.len().saturating_sub(TRANSCRIPT_LINES);
+    let from = counterexample.transcript.len().saturating_sub(TRANSCRIPT_TAIL_LINE_COUNT);
     for line in &counterexample.transcript[from..] {
         page.line(&format!("  {}", timed(line)));
     }
@@ -168,16 +168,19 @@ fn print_static_checks(page: &mut Page, proof: &Proof) {
 
 fn print_search_stages(page: &mut Page, proof: &Proof) {
     page.heading("SEARCH", "");
-    page.paragraph("  scope: ", &scope_text(proof));
+    page.paragraph("  scope: ", &describe_proof_scope(proof));
     for stage in &proof.stages {
         let faults = risk_text::fault_count_label(stage.faults);
         page.paragraph(&format!("  {faults:<9} "), &stage_summary(stage, proof));
         let tally = &stage.tally;
-        for (kinds, counts) in tally.by_kind.iter().filter(|(_, counts)| counts.refuted > 0).take(FAULT_KINDS_MAX) {
+        for (kinds, counts) in
+            tally.by_kind.iter().filter(|(_, counts)| counts.refuted > 0).take(MAX_LISTED_FAULT_KINDS)
+        {
             let of = format!("{} of {} runs with {kinds} failed", count(counts.refuted), count(counts.runs));
             page.paragraph("            - ", &of);
         }
-        let left = tally.by_kind.values().filter(|counts| counts.refuted > 0).count().saturating_sub(FAULT_KINDS_MAX);
+        let left =
+            tally.by_kind.values().filter(|counts| counts.refuted > 0).count().saturating_sub(MAX_LISTED_FAULT_KINDS);
         page.append_omitted_count("            ", left, " fault kinds with failing runs");
     }
 }
@@ -325,7 +328,7 @@ fn print_control_runs(page: &mut Page, proof: &Proof) {
     }
     page.heading("CONTROL RUNS", "longest time at risk of dropping requests, by fault");
     page.styled_line(Tone::Dim, &format!("  {:<32} {:>13} {:>13}", "fault", "no upgrade", "with upgrade"), "");
-    let shown = proof.quiet_day.len().min(FAULT_KINDS_MAX);
+    let shown = proof.quiet_day.len().min(MAX_LISTED_FAULT_KINDS);
     for day in &proof.quiet_day[..shown] {
         let at_rest = if day.lasts { "no recovery".to_owned() } else { length(day.exposed_s) };
         page.line(&format!("  {:<32} {at_rest:>13} {:>13}", day.faults, length(day.in_upgrade_s)));

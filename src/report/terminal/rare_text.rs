@@ -8,7 +8,7 @@ use crate::sim::outcome::Verdict;
 
 /// Renders an estimate without describing its method.
 pub fn render(found: &RareFound, look: impl Into<Look>) -> String {
-    estimate_page(found, "", look).finish()
+    rare_event_estimate_report(found, "", look).finish()
 }
 
 /// Renders an estimate and describes its method.
@@ -27,12 +27,12 @@ pub fn render_estimate(estimate: &RareEstimate, look: impl Into<Look>) -> String
              with new random times for rate-based faults. The confidence interval is approximate.",
         ),
     };
-    let mut page = estimate_page(found, &levels, look);
+    let mut page = rare_event_estimate_report(found, &levels, look);
     page.paragraph("  ", method);
     page.finish()
 }
 
-fn estimate_page(estimate: &RareFound, levels: &str, look: impl Into<Look>) -> Page {
+fn rare_event_estimate_report(estimate: &RareFound, levels: &str, look: impl Into<Look>) -> Page {
     let mut page = Page::new(look);
     let [low, high] = estimate.interval;
     let percent = estimate.confidence * 100.0;
@@ -43,12 +43,12 @@ fn estimate_page(estimate: &RareFound, levels: &str, look: impl Into<Look>) -> P
         }
     };
     match (estimate.bound, estimate.verdict) {
-        (None, Verdict::Undecided) => page.styled_line(Tone::Doubt, "? UPPER BOUND ONLY: ", &figure),
-        (None, Verdict::Holds | Verdict::Refuted) => page.styled_line(Tone::Good, "", &figure),
-        (Some(bound), Verdict::Holds) => page.styled_line(Tone::Good, &format!("✓ BELOW {bound}: "), &figure),
-        (Some(bound), Verdict::Refuted) => page.styled_line(Tone::Bad, &format!("✗ ABOVE {bound}: "), &figure),
+        (None, Verdict::Undecided) => page.styled_line(Tone::Warning, "? UPPER BOUND ONLY: ", &figure),
+        (None, Verdict::Holds | Verdict::Refuted) => page.styled_line(Tone::Success, "", &figure),
+        (Some(bound), Verdict::Holds) => page.styled_line(Tone::Success, &format!("✓ BELOW {bound}: "), &figure),
+        (Some(bound), Verdict::Refuted) => page.styled_line(Tone::Failure, &format!("✗ ABOVE {bound}: "), &figure),
         (Some(bound), Verdict::Undecided) => {
-            page.styled_line(Tone::Doubt, &format!("? UNDECIDED for bound {bound}: "), &figure)
+            page.styled_line(Tone::Warning, &format!("? UNDECIDED for bound {bound}: "), &figure)
         }
     }
     page.paragraph("  event: ", &estimate.of);

@@ -1,14 +1,14 @@
 //! Terminal report of a run: the verdict, lost requests and their causes, the course of the upgrade, and next steps.
 
 use super::command;
-use super::page::{DEFAULT_COLUMNS, Page, Tone, clamp_width};
-use crate::base::ColdSort;
+use super::page::{DEFAULT_TERMINAL_COLUMNS, Page, Tone, clamp_width};
+use crate::base::DynSort;
 use crate::observe::trace::Trace;
 use crate::report::figures::{clock, counted, instant, length};
 use crate::report::finding::finding;
 use crate::report::safe::escaped;
-use crate::report::sections::bars::{self, PHASE_LETTERS};
 use crate::report::sections::finding_list::{self, FindingListOptions};
+use crate::report::sections::phase_timeline::{self, PHASE_LETTERS};
 use crate::report::sections::{caveats, hints, losses, reasons, versions};
 use crate::scenario::assumed::AssumptionTopic;
 use crate::sim::Outcome;
@@ -23,26 +23,26 @@ pub struct Style {
     pub command: Vec<String>,
 }
 
-/// The number of nodes or groups in the text timeline. Unfinished nodes or groups are shown up to twice this number.
-const TIMELINE_ROWS: usize = 12;
+/// The number of nodes or node groups shown in the text timeline. Up to twice as many are shown if they are unfinished.
+const MAX_TIMELINE_ROWS: usize = 12;
 /// The maximum number of lines of the upgrade tool's output that are printed.
-const TOOL_OUTPUT_LINES: usize = 3;
+const MAX_TOOL_OUTPUT_LINES: usize = 3;
 /// The maximum number of workloads whose minimum ready pods are printed.
-const WORKLOADS_MAX: usize = 5;
+const MAX_LISTED_WORKLOADS: usize = 5;
 
 /// The destination of the report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Read {
-    /// A terminal with this many columns.
+    /// The report is printed to a terminal with this many columns.
     Window(usize),
-    /// A file in the same folder as the scenario file.
+    /// The report is written to a file in the same folder as the scenario file.
     File,
 }
 
 /// Renders the report in lines of at most 80 columns. It contains no control characters except newlines and, if
 /// enabled, colour escape sequences.
 pub fn render(outcome: &Outcome, trace: Option<&Trace>, style: &Style) -> String {
-    render_for(outcome, trace, style, Read::Window(DEFAULT_COLUMNS))
+    render_for(outcome, trace, style, Read::Window(DEFAULT_TERMINAL_COLUMNS))
 }
 
 /// [`render`] for the given destination. The verdict, its reason and the next step come first, so that they fit on a
@@ -50,7 +50,7 @@ pub fn render(outcome: &Outcome, trace: Option<&Trace>, style: &Style) -> String
 pub fn render_for(outcome: &Outcome, trace: Option<&Trace>, style: &Style, read: Read) -> String {
     let (columns, again) = match read {
         Read::Window(columns) => (clamp_width(columns), "reproduce:"),
-        Read::File => (DEFAULT_COLUMNS, "reproduce, in this folder:"),
+        Read::File => (DEFAULT_TERMINAL_COLUMNS, "reproduce, in this folder:"),
     };
     let mut page = Page::with_width(columns, style.color);
     print_verdict(&mut page, outcome, trace);
@@ -58,21 +58,21 @@ pub fn render_for(outcome: &Outcome, trace: Option<&Trace>, style: &Style, read:
     print_scope(&mut page, outcome);
     page.heading("NEXT", "");
     if outcome.next_command.is_empty() {
-        hints::hints(outcome).iter().for_each(|hint| page.paragraph("  → ", hint));
+        hints::suggested_next_steps(outcome).iter().for_each(|hint| page.paragraph("  → ", hint));
     } else {
         page.line("  → Test and write the fixes:");
         page.verbatim(&command::shell_quoted_lines("   ", &outcome.next_command));
     }
     reasons::print_causal_chain(&mut page, outcome);
     reasons::print_violations(&mut page, outcome);
-    losses::print_section(&mut page, outcome);
+    losses::print_requests_section(&mut page, outcome);
     print_upgrade(&mut page, outcome);
-    crate::report::sections::end_state::print_section(&mut page, outcome);
+    crate::report::sections::end_state::print_end_state_section(&mut page, outcome);
     if let Some(trace) = trace {
-        versions::print_section(&mut page, trace);
+        versions::print_versions_section(&mut page, trace);
     }
     print_control_plane(&mut page, outcome);
-    crate::report::sections::synthetic_probes::print_section(&mut page, outcome);
+    crate::report::sections::synthetic_probes::print_probes_section(&mut page, outcome);
     print_pod_moves(&mut page, outcome);
     page.blank_line();
     page.verbatim(&command::shell_quoted_lines(again, &reproduce_command(outcome, style)));
@@ -90,9 +90,9 @@ fn reproduce_command(outcome: &Outcome, style: &Style) -> Vec<String> {
 
 fn print_verdict(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>) {
     let (tone, head) = match outcome.verdict {
-        Verdict::Holds => (Tone::Good, "✓ HOLDS: "),
-        Verdict::Refuted => (Tone::Bad, "✗ REFUTED: "),
-        Verdict::Undecided => (Tone::Doubt, "? UNDECIDED: "),
+        Verdict::Holds => (Tone::Success, "✓ HOLDS: "),
+        Verdict::Refuted => (Tone::Failure, "✗ REFUTED: "),
+        Verdict::Undecided => (Tone::Warning, "? UNDECIDED: "),
     };
     let tally = finding_list::affected_workload_count_text(outcome);
     page.styled_line(tone, head, &tally.clone().unwrap_or_else(|| finding(outcome)));
@@ -113,9 +113,9 @@ fn print_findings(page: &mut Page, outcome: &Outcome, read: Read) {
     }
     let is_rate_assumed =
         outcome.caveats.assumptions.iter().any(|assumed| assumed.id == AssumptionTopic::RequestRate.id());
-    let listing = FindingListOptions { counts_requests: !is_rate_assumed, is_complete: read == Read::File };
+    let listing = FindingListOptions { shows_lost_requests: !is_rate_assumed, lists_all: read == Read::File };
     page.blank_line();
-    finding_list::print_section(page, &outcome.findings.iter().collect::<Vec<_>>(), listing);
+    finding_list::print_findings_section(page, &outcome.findings.iter().collect::<Vec<_>>(), listing);
     let has_scope = caveats::is_section_printed(&outcome.caveats, &outcome.existing_problems, outcome.verdict);
     if has_scope || !(outcome.presets.is_empty() && outcome.never_struck.is_empty() && outcome.faults_fired.is_empty())
     {
@@ -138,7 +138,7 @@ fn print_scope(page: &mut Page, outcome: &Outcome) {
     for fault in &outcome.never_struck {
         page.paragraph("  fault never injected: ", fault);
     }
-    caveats::print_section(page, &outcome.caveats, &outcome.existing_problems, outcome.verdict);
+    caveats::print_caveats_section(page, &outcome.caveats, &outcome.existing_problems, outcome.verdict);
 }
 
 fn print_upgrade(page: &mut Page, outcome: &Outcome) {
@@ -156,40 +156,44 @@ fn print_upgrade(page: &mut Page, outcome: &Outcome) {
         page.paragraph("  blocked by: ", blocker);
     }
     print_phase_bars(page, outcome);
-    for remark in upgrade.remarks.iter().take(TOOL_OUTPUT_LINES) {
+    for remark in upgrade.remarks.iter().take(MAX_TOOL_OUTPUT_LINES) {
         page.paragraph(&format!("  {} tool output: ", instant(remark.at_s)), &remark.text);
     }
-    page.append_omitted_count("  ", upgrade.remarks.len().saturating_sub(TOOL_OUTPUT_LINES), " lines of tool output");
+    page.append_omitted_count(
+        "  ",
+        upgrade.remarks.len().saturating_sub(MAX_TOOL_OUTPUT_LINES),
+        " lines of tool output",
+    );
 }
 
 /// Prints one bar of phase letters for each node or group, and a legend.
 fn print_phase_bars(page: &mut Page, outcome: &Outcome) {
     let upgrade = &outcome.upgrade;
-    let units = bars::phase_bars(&upgrade.steps, outcome.sim_seconds);
+    let units = phase_timeline::phase_bars(&upgrade.steps, outcome.sim_seconds);
     if units.is_empty() {
         return;
     }
-    let from = units.iter().map(bars::PhaseBar::start).fold(f64::INFINITY, f64::min);
-    let to = units.iter().map(bars::PhaseBar::end).fold(0.0, f64::max);
+    let from = units.iter().map(phase_timeline::PhaseBar::start).fold(f64::INFINITY, f64::min);
+    let to = units.iter().map(phase_timeline::PhaseBar::end).fold(0.0, f64::max);
     let (left, right) = (clock(from), clock(to));
-    let bar = bars::bar_columns(page.columns());
+    let bar = phase_timeline::bar_columns(page.columns());
     let room = bar.saturating_sub(left.len());
     page.styled_line(
         Tone::Dim,
         &format!("  {:<14} {:>7} {:>11}  {left}{right:>room$}", "node or group", "start", "duration"),
         "",
     );
-    let shown = |index: usize, open: bool| index < TIMELINE_ROWS || (open && index < TIMELINE_ROWS * 2);
+    let shown = |index: usize, open: bool| index < MAX_TIMELINE_ROWS || (open && index < MAX_TIMELINE_ROWS * 2);
     let mut left_out = 0;
     for (index, unit) in units.iter().enumerate() {
-        if shown(index, unit.open) { page.line(&unit.format_line(from, to, bar)) } else { left_out += 1 }
+        if shown(index, unit.is_unfinished) { page.line(&unit.format_line(from, to, bar)) } else { left_out += 1 }
     }
     page.append_omitted_count("  ", left_out, "");
     let used = |phase: &str| upgrade.steps.iter().any(|step| step.phase == phase);
     let key: Vec<String> = PHASE_LETTERS
         .iter()
         .filter(|(phase, _)| used(phase))
-        .map(|(phase, letter)| format!("{letter}={}", bars::phase_with_meaning(phase)))
+        .map(|(phase, letter)| format!("{letter}={}", phase_timeline::phase_with_meaning(phase)))
         .collect();
     page.paragraph("  phases: ", &key.join(", "));
 }
@@ -228,14 +232,13 @@ fn print_control_plane(page: &mut Page, outcome: &Outcome) {
         ));
     }
     print_api_availability(page, &outcome.api);
-    print_applications(page, outcome);
+    print_replicated_applications(page, outcome);
 }
 
-/// The most replicated applications that the report of a run lists.
-const APPLICATIONS_MAX: usize = 8;
+const MAX_LISTED_REPLICATED_APPS: usize = 8;
 
 /// Prints the quorum and leader changes of each replicated application, those that lost quorum first.
-fn print_applications(page: &mut Page, outcome: &Outcome) {
+fn print_replicated_applications(page: &mut Page, outcome: &Outcome) {
     let (broken, kept): (Vec<_>, Vec<_>) = outcome.applications.iter().partition(|(_, it)| it.quorum_breaks > 0);
     if !outcome.applications.is_empty() {
         page.heading(
@@ -243,7 +246,7 @@ fn print_applications(page: &mut Page, outcome: &Outcome) {
             &format!("{} of {} lost quorum", broken.len(), counted(outcome.applications.len() as u64, "application")),
         );
     }
-    for (name, figures) in broken.iter().chain(&kept).take(APPLICATIONS_MAX) {
+    for (name, figures) in broken.iter().chain(&kept).take(MAX_LISTED_REPLICATED_APPS) {
         let quorum = figures.min_margin.map(|margin| match margin {
             ..0 => format!(
                 "quorum lost {}, for {} in total",
@@ -262,7 +265,7 @@ fn print_applications(page: &mut Page, outcome: &Outcome) {
         });
         page.paragraph(&format!("  {name}: "), &quorum.into_iter().chain(leader).collect::<Vec<_>>().join("; "));
     }
-    page.append_omitted_count("  ", outcome.applications.len().saturating_sub(APPLICATIONS_MAX), "");
+    page.append_omitted_count("  ", outcome.applications.len().saturating_sub(MAX_LISTED_REPLICATED_APPS), "");
 }
 
 fn print_api_availability(page: &mut Page, api: &ApiFigures) {
@@ -291,12 +294,12 @@ fn print_pod_moves(page: &mut Page, outcome: &Outcome) {
     };
     page.heading("PODS", &format!("{}{most}", counted(pods.moves, "pod move")));
     let mut fewest: Vec<(&String, u64)> = pods.min_ready.iter().map(|(app, &ready)| (app, ready)).collect();
-    fewest.cold_sort_by_key(|&(app, ready)| (ready, app));
+    fewest.dyn_sort_by_key(|&(app, ready)| (ready, app));
     let shown: Vec<String> =
-        fewest.iter().take(WORKLOADS_MAX).map(|(app, ready)| format!("{} {ready}", escaped(app))).collect();
+        fewest.iter().take(MAX_LISTED_WORKLOADS).map(|(app, ready)| format!("{} {ready}", escaped(app))).collect();
     if !shown.is_empty() {
         page.paragraph("  minimum ready pods: ", &shown.join(", "));
-        page.append_omitted_count("  ", fewest.len().saturating_sub(WORKLOADS_MAX), " workloads");
+        page.append_omitted_count("  ", fewest.len().saturating_sub(MAX_LISTED_WORKLOADS), " workloads");
     }
     if outcome.pdb_violations > 0 {
         page.line(&format!(
@@ -359,7 +362,7 @@ mod tests {
         let style = Style::default();
         let width = |read: Read| {
             let page = render_for(&fixtures::refuted_outcome(), Some(&fixtures::small_trace()), &style, read);
-            // Skip the final command, which is wrapped at its own fixed width.
+            // Skip the report's final `reproduce` command, which is wrapped at its own fixed width.
             let own = page.lines().take_while(|line| !line.starts_with("reproduce"));
             own.map(columns).max().unwrap_or_default()
         };
@@ -370,7 +373,7 @@ mod tests {
     }
 
     #[test]
-    fn a_managed_control_plane_is_called_not_observable() {
+    fn etcd_of_a_managed_control_plane_is_reported_as_not_observable() {
         let mut outcome = fixtures::passing_outcome();
         outcome.etcd = None;
         assert!(render_plain(&outcome).contains("ETCD  not observable (managed control plane)\n"));
@@ -402,20 +405,20 @@ mod tests {
     }
 
     /// Generates names that include control characters and arbitrary Unicode.
-    fn any_name() -> impl Strategy<Value = String> {
+    fn arbitrary_name() -> impl Strategy<Value = String> {
         prop_oneof!["[a-z-]{1,12}", "\\PC{0,120}", any::<String>(), Just("\u{1b}[2J\u{202e}\u{2028}\r\n".repeat(9))]
     }
 
-    fn any_seconds() -> impl Strategy<Value = f64> {
+    fn arbitrary_seconds() -> impl Strategy<Value = f64> {
         prop_oneof![0.0..4000.0, any::<f64>()]
     }
 
     prop_compose! {
         fn any_outcome()(
-            names in vec(any_name(), 8), numbers in vec(any::<u64>(), 8), times in vec(any_seconds(), 10),
-            causes in btree_map(any_name(), any::<u64>(), 0..5),
-            steps in vec((any_name(), any_name(), any_seconds(), proptest::option::of(any_seconds())), 0..40),
-            chain in vec(any_name(), 0..12), base in 0..3_usize,
+            names in vec(arbitrary_name(), 8), numbers in vec(any::<u64>(), 8), times in vec(arbitrary_seconds(), 10),
+            causes in btree_map(arbitrary_name(), any::<u64>(), 0..5),
+            steps in vec((arbitrary_name(), arbitrary_name(), arbitrary_seconds(), proptest::option::of(arbitrary_seconds())), 0..40),
+            chain in vec(arbitrary_name(), 0..12), base in 0..3_usize,
         ) -> Outcome {
             let mut outcome = [fixtures::passing_outcome, fixtures::refuted_outcome, fixtures::stalled_outcome][base]();
             outcome.scenario.name = names[0].clone();

@@ -15,9 +15,9 @@ const OLD_VERSION: Version = Version::new(1, 14, 10);
 const NEW_VERSION: Version = Version::new(1, 15, 7);
 
 /// The upgrade phases of a control-plane node and of a worker, with their durations in seconds.
-const CONTROL_PLANE_PHASES: [(&str, f64); 6] =
+const CONTROL_PLANE_PHASE_DURATIONS_SECS: [(&str, f64); 6] =
     [("cordoned", 1.0), ("draining", 8.0), ("transition", 46.0), ("booting", 118.0), ("joining", 64.0), ("gate", 34.0)];
-const WORKER_PHASES: [(&str, f64); 7] = [
+const WORKER_PHASE_DURATIONS_SECS: [(&str, f64); 7] = [
     ("cordoned", 1.0),
     ("draining", 72.0),
     ("detaching", 14.0),
@@ -28,7 +28,7 @@ const WORKER_PHASES: [(&str, f64); 7] = [
 ];
 
 /// When the upgrade of each node of the six-node cluster starts, in seconds.
-const START_TIMES: [f64; 6] = [30.0, 331.0, 632.0, 934.0, 1247.0, 1560.0];
+const NODE_UPGRADE_START_TIMES_SECS: [f64; 6] = [30.0, 331.0, 632.0, 934.0, 1247.0, 1560.0];
 
 fn consecutive_steps(unit: &str, start: f64, phases: &[(&str, f64)]) -> Vec<Step> {
     let mut at = start;
@@ -44,7 +44,11 @@ fn consecutive_steps(unit: &str, start: f64, phases: &[(&str, f64)]) -> Vec<Step
 fn small_cluster_steps() -> Vec<Step> {
     let labels = ["master-1", "master-2", "master-3", "nodes-1", "nodes-2", "nodes-3"];
     let unit = |(index, label): (usize, &&str)| {
-        consecutive_steps(label, START_TIMES[index], if index < 3 { &CONTROL_PLANE_PHASES } else { &WORKER_PHASES })
+        consecutive_steps(
+            label,
+            NODE_UPGRADE_START_TIMES_SECS[index],
+            if index < 3 { &CONTROL_PLANE_PHASE_DURATIONS_SECS } else { &WORKER_PHASE_DURATIONS_SECS },
+        )
     };
     labels.iter().enumerate().flat_map(unit).collect()
 }
@@ -255,10 +259,14 @@ fn build_small_trace(lossy: bool) -> Trace {
     let pods: Vec<PodId> = (0..6).map(|ordinal| builder.add_pod(web, ordinal)).collect();
     let stores: Vec<PodId> = (0..3).map(|ordinal| builder.add_pod(db, ordinal)).collect();
     for (index, &node) in nodes.iter().enumerate() {
-        builder.replace_node(node, START_TIMES[index], if index < 3 { &CONTROL_PLANE_PHASES } else { &WORKER_PHASES });
+        builder.replace_node(
+            node,
+            NODE_UPGRADE_START_TIMES_SECS[index],
+            if index < 3 { &CONTROL_PLANE_PHASE_DURATIONS_SECS } else { &WORKER_PHASE_DURATIONS_SECS },
+        );
     }
     for (index, pair) in pods.chunks(2).enumerate() {
-        let start = START_TIMES[index + 3];
+        let start = NODE_UPGRADE_START_TIMES_SECS[index + 3];
         builder.move_pod(pair[0], start + 1.0);
         builder.move_pod(pair[1], start + 12.0);
         builder.move_pod(stores[index], start + 30.0);
@@ -307,7 +315,7 @@ pub(crate) fn large_cluster() -> (Outcome, Trace) {
         |index: usize| if index < 380 { format!("web-{}", index + 1) } else { format!("batch-{}", index - 379) };
     let nodes: Vec<NodeId> = (0..500).map(|index| builder.add_node(label(index), None, OLD_VERSION)).collect();
     for (index, &node) in masters.iter().enumerate() {
-        builder.replace_node(node, START_TIMES[index], &CONTROL_PLANE_PHASES);
+        builder.replace_node(node, NODE_UPGRADE_START_TIMES_SECS[index], &CONTROL_PLANE_PHASE_DURATIONS_SECS);
     }
     let apps: Vec<AppId> =
         ["web", "search", "cart", "mail", "login"].map(|app| builder.trace.names.apps.push(app.to_owned())).into();
@@ -315,8 +323,8 @@ pub(crate) fn large_cluster() -> (Outcome, Trace) {
     let pods: Vec<PodId> = (0..1000).map(|index| builder.add_pod(apps[index % 5], index)).collect();
     for (index, &node) in nodes.iter().enumerate() {
         let start = 934.0 + (index / 5) as f64 * 310.0 + (index % 5) as f64 * 7.0;
-        builder.replace_node(node, start, &WORKER_PHASES);
-        outcome.upgrade.steps.extend(consecutive_steps(&label(index), start, &WORKER_PHASES));
+        builder.replace_node(node, start, &WORKER_PHASE_DURATIONS_SECS);
+        outcome.upgrade.steps.extend(consecutive_steps(&label(index), start, &WORKER_PHASE_DURATIONS_SECS));
         builder.move_pod(pods[2 * index], start + 1.0);
         builder.move_pod(pods[2 * index + 1], start + 12.0);
         if index % 60 == 7 {

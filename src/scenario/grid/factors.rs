@@ -3,24 +3,24 @@
 use super::{Factor, MAX_VARIANTS, Request};
 use crate::config::{Diagnostics, Override, Place, Problem, Sources, code};
 use crate::scenario::RunbookFile;
-use crate::scenario::variant::{VARIANT, VariantOverride, VariantTable};
-use crate::strategy::runbook::RUNBOOK;
+use crate::scenario::variant::{VARIANT_TABLE_KEY, VariantOverride, VariantTable};
+use crate::strategy::runbook::RUNBOOK_STRATEGY;
 
 /// The scenario key that names the upgrade strategy. Passing it to `--vary` is the same as `--strategies`.
-const STRATEGY_NAME: &str = "strategy.name";
+const STRATEGY_NAME_KEY_PATH: &str = "strategy.name";
 
 /// One dimension of a comparison grid, such as a `--vary` key with its values.
 pub(super) struct ComparisonAxis {
     name: String,
-    pub(super) levels: Vec<AxisValue>,
+    pub(super) values: Vec<AxisValue>,
 }
 
 /// One value of a comparison axis, and the changes that it makes to the scenario.
 pub(super) struct AxisValue {
     value: String,
-    /// This value's part of a variant's name.
+    /// The text that this axis value contributes to a variant's name.
     pub(super) name: String,
-    /// This value's part of a variant's short label.
+    /// The text that this axis value contributes to a variant's short label.
     pub(super) label: String,
     pub(super) strategy: Option<String>,
     pub(super) changes: Vec<VariantOverride>,
@@ -28,7 +28,7 @@ pub(super) struct AxisValue {
 
 impl ComparisonAxis {
     pub(super) fn to_factor(&self) -> Factor {
-        Factor { name: self.name.clone(), values: self.levels.iter().map(|level| level.value.clone()).collect() }
+        Factor { name: self.name.clone(), values: self.values.iter().map(|level| level.value.clone()).collect() }
     }
 }
 
@@ -62,10 +62,10 @@ pub(super) fn read_comparison_axes(
             ),
         }
     }
-    let varies_name = keys.iter().any(|(path, _)| *path == STRATEGY_NAME);
+    let varies_name = keys.iter().any(|(path, _)| *path == STRATEGY_NAME_KEY_PATH);
     let strategies = request.strategies.len() + request.runbooks.len();
     if varies_name && strategies > 0 {
-        error(format!("`{STRATEGY_NAME}` is varied twice"), "use either --strategies or --vary strategy.name");
+        error(format!("`{STRATEGY_NAME_KEY_PATH}` is varied twice"), "use either --strategies or --vary strategy.name");
     }
     if varies_name || strategies > 0 {
         reject_variant_with_strategy(&variant_tables, problems);
@@ -79,16 +79,19 @@ pub(super) fn read_comparison_axes(
     let strategies =
         request.strategies.iter().map(of_strategy).chain(request.runbooks.iter().map(axis_value_for_runbook));
     let mut axes = vec![
-        ComparisonAxis { name: VARIANT.to_owned(), levels: variant_tables.into_iter().map(of_table).collect() },
-        ComparisonAxis { name: "strategy".to_owned(), levels: strategies.collect() },
+        ComparisonAxis {
+            name: VARIANT_TABLE_KEY.to_owned(),
+            values: variant_tables.into_iter().map(of_table).collect(),
+        },
+        ComparisonAxis { name: "strategy".to_owned(), values: strategies.collect() },
     ];
     let paths: Vec<&str> = keys.iter().map(|(path, _)| *path).collect();
     for (path, values) in &keys {
         let short = last_key_if_unambiguous(path, &paths);
         let levels = values.iter().map(|value| axis_value_for_key(path, short, value, sources, problems)).collect();
-        axes.push(ComparisonAxis { name: (*path).to_owned(), levels });
+        axes.push(ComparisonAxis { name: (*path).to_owned(), values: levels });
     }
-    axes.retain(|axis| !axis.levels.is_empty());
+    axes.retain(|axis| !axis.values.is_empty());
     axes
 }
 
@@ -100,14 +103,14 @@ fn axis_value_for_key(
     problems: &Diagnostics,
 ) -> AxisValue {
     let text = format!("{path}={value}");
-    let strategy = (path == STRATEGY_NAME).then(|| value.trim_matches(['"', '\'']).to_owned());
+    let strategy = (path == STRATEGY_NAME_KEY_PATH).then(|| value.trim_matches(['"', '\'']).to_owned());
     let change = Override::parse(&text, "--vary", sources, problems).filter(|_| strategy.is_none());
     AxisValue {
         value: value.to_owned(),
         label: format!("{short_path}={value}"),
         strategy,
         changes: Vec::from_iter(change.map(|apply| VariantOverride {
-            apply,
+            parsed: apply,
             text: text.clone(),
             place: Place::Nowhere,
         })),
@@ -116,11 +119,14 @@ fn axis_value_for_key(
 }
 
 fn axis_value_for_runbook(runbook: &RunbookFile) -> AxisValue {
-    let change =
-        |apply| VariantOverride { apply, text: format!("strategy.file={}", runbook.name), place: Place::Nowhere };
+    let change = |apply| VariantOverride {
+        parsed: apply,
+        text: format!("strategy.file={}", runbook.name),
+        place: Place::Nowhere,
+    };
     let value = AxisValue::with_name(
         &runbook.name,
-        Some(RUNBOOK.entry.name.to_owned()),
+        Some(RUNBOOK_STRATEGY.entry.name.to_owned()),
         runbook.to_scenario_overrides().map(change).into(),
     );
     AxisValue { label: runbook.name.rsplit('/').next().unwrap_or_default().to_owned(), ..value }
@@ -188,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_is_shortened_only_if_it_stays_distinct() {
+    fn key_path_is_shortened_only_if_it_stays_unambiguous() {
         let paths = ["app.*.pre_stop", "strategy.max_unavailable", "app.web.pdb.max_unavailable"];
         assert_eq!(paths.map(|path| last_key_if_unambiguous(path, &paths)), ["pre_stop", paths[1], paths[2]]);
     }

@@ -7,20 +7,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use self::factors::{AxisValue, ComparisonAxis};
-use super::load::{EXCLUSIVE_KEYS, ScenarioSources, validate_and_build_scenario};
+use super::load::{MUTUALLY_EXCLUSIVE_KEY_GROUPS, ScenarioSources, validate_and_build_scenario};
 use super::platform::cloud;
 use super::settings::presets;
 use super::upgrade::strategy;
 use super::{Refused, Scenario, infrastructure, more_load, variant};
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Override, Place, Problem, SourceId, Sources, Table, Value, ValueKind, code};
-use crate::strategy::runbook::COMMANDS_KEY;
+use crate::strategy::runbook::RUNBOOK_COMMANDS_SETTING_KEY;
 
 /// The maximum number of variants in one comparison.
 pub const MAX_VARIANTS: usize = 256;
 
 /// A scenario's file is always the first of its sources.
-const FILE: SourceId = SourceId(0);
+const SCENARIO_FILE_SOURCE_ID: SourceId = SourceId(0);
 
 /// What to vary in addition to the scenario's `[[variant]]` tables.
 #[derive(Clone, Debug, Default)]
@@ -54,7 +54,7 @@ pub struct Grid {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Factor {
-    /// `variant`, `strategy`, or the path of a key.
+    /// What is varied: `variant`, `strategy`, or the path of a scenario key.
     pub name: String,
     /// The values that are compared, as the user wrote them.
     pub values: Vec<String>,
@@ -66,7 +66,7 @@ pub struct Factor {
 pub struct Cell {
     /// The variant's name, which is unique in the grid.
     pub name: String,
-    /// The name with keys shortened as far as they stay distinct.
+    /// The variant's short name, in which each key path is cut to its last key if that is unambiguous.
     pub label: String,
     /// For each factor, the index of this variant's value.
     pub levels: Vec<usize>,
@@ -78,13 +78,13 @@ pub struct Cell {
     pub warnings: Vec<String>,
 }
 
-/// A variant before validation.
+/// One variant of a comparison, before its scenario is validated.
 struct UnvalidatedVariant {
-    cell: Cell,
+    description: Cell,
     root: Table,
     problems: Diagnostics,
     /// The location of each key in `cell.ignored`.
-    ignored: Vec<Place>,
+    ignored_key_locations: Vec<Place>,
 }
 
 /// Builds the variants of `base`, in the order of [`Grid::cells`]. There are no variants if nothing is varied.
@@ -93,7 +93,7 @@ struct UnvalidatedVariant {
 /// If the grid has more than [`MAX_VARIANTS`] variants, or with the problems of all invalid variants.
 pub fn expand(base: &Scenario, request: &Request) -> Result<(Grid, Vec<Scenario>), Refused> {
     let (mut sources, problems) = (base.warnings.sources.clone(), Diagnostics::new());
-    if sources.get(FILE).is_none() {
+    if sources.get(SCENARIO_FILE_SOURCE_ID).is_none() {
         sources.add(base.name.as_str(), "");
     }
     // Sources added after this marker come from `request`, not from the base scenario.
@@ -102,7 +102,7 @@ pub fn expand(base: &Scenario, request: &Request) -> Result<(Grid, Vec<Scenario>
     let axes = factors::read_comparison_axes(variant::take_variant_tables(&mut root), request, &mut sources, &problems);
     for setting in &request.strategy_settings {
         if let Some(change) = Override::parse(setting, "--set", &mut sources, &problems) {
-            change.apply(&mut root, EXCLUSIVE_KEYS, &problems);
+            change.apply(&mut root, MUTUALLY_EXCLUSIVE_KEY_GROUPS, &problems);
         }
     }
     if problems.has_errors() {
@@ -116,7 +116,7 @@ pub fn expand(base: &Scenario, request: &Request) -> Result<(Grid, Vec<Scenario>
     let mut roots: Vec<&mut Table> = drafts.iter_mut().map(|draft| &mut draft.root).collect();
     let shared_infrastructure = infrastructure::apply_common_cloud_provider(base, &mut roots);
     let (mut cells, mut scenarios, mut errors) = (Vec::new(), Vec::new(), Vec::new());
-    for UnvalidatedVariant { mut cell, root, problems, ignored } in drafts {
+    for UnvalidatedVariant { description: mut cell, root, problems, ignored_key_locations: ignored } in drafts {
         match validate_and_scale_variant(base, root, problems, request.load, &sources) {
             Ok(scenario) => {
                 let inherited = base.warnings.problems.iter().filter(|problem| problem.code == code::UNKNOWN_KEY);
@@ -142,7 +142,7 @@ pub fn expand(base: &Scenario, request: &Request) -> Result<(Grid, Vec<Scenario>
 fn axis_index_combinations(axes: &[ComparisonAxis]) -> Vec<Vec<usize>> {
     let start = if axes.is_empty() { Vec::new() } else { vec![Vec::new()] };
     axes.iter().fold(start, |chosen, axis| {
-        let extended = |levels: Vec<usize>| (0..axis.levels.len()).map(move |next| [&levels[..], &[next]].concat());
+        let extended = |levels: Vec<usize>| (0..axis.values.len()).map(move |next| [&levels[..], &[next]].concat());
         chosen.into_iter().flat_map(extended).collect()
     })
 }
@@ -154,11 +154,11 @@ fn build_unvalidated_variant(
     value_indices: Vec<usize>,
     sources: &mut Sources,
 ) -> UnvalidatedVariant {
-    let chosen: Vec<&AxisValue> = axes.iter().zip(&value_indices).map(|(axis, level)| &axis.levels[*level]).collect();
+    let chosen: Vec<&AxisValue> = axes.iter().zip(&value_indices).map(|(axis, level)| &axis.values[*level]).collect();
     let changes = || chosen.iter().flat_map(|level| &level.changes);
     let (mut root, problems) = (shared_table.clone(), Diagnostics::new());
     for change in changes() {
-        change.apply.apply(&mut root, EXCLUSIVE_KEYS, &problems);
+        change.parsed.apply(&mut root, MUTUALLY_EXCLUSIVE_KEY_GROUPS, &problems);
         presets::expand_preset_shorthands(&mut root);
     }
     let before = strategy_key_locations(&root);
@@ -177,7 +177,7 @@ fn build_unvalidated_variant(
     }
     let of_strategy = as_table(root.get("strategy")).into_iter().flat_map(|table| &table.entries);
     let of_strategy = of_strategy
-        .filter(|(key, _)| key.name != COMMANDS_KEY)
+        .filter(|(key, _)| key.name != RUNBOOK_COMMANDS_SETTING_KEY)
         .map(|(key, value)| format!("strategy.{}={}", key.name, printed_value(value)));
     let others = changes().map(|change| change.text.clone()).filter(|text| !text.starts_with("strategy"));
     let join = |part: fn(&AxisValue) -> &str| chosen.iter().map(|level| part(level)).collect::<Vec<_>>().join(", ");
@@ -189,7 +189,7 @@ fn build_unvalidated_variant(
         ignored,
         warnings: Vec::new(),
     };
-    UnvalidatedVariant { cell, root, problems, ignored: places }
+    UnvalidatedVariant { description: cell, root, problems, ignored_key_locations: places }
 }
 
 /// Switches to the `selected_strategy` strategy, if any, and drops the settings that only other strategies have.
@@ -245,7 +245,7 @@ fn reject_unused_settings(variants: &[UnvalidatedVariant], request_start: Source
     let used: BTreeSet<String> =
         variants.iter().flat_map(|draft| strategy_key_locations(&draft.root).into_keys()).collect();
     for draft in variants {
-        for (path, place) in draft.cell.ignored.iter().zip(&draft.ignored) {
+        for (path, place) in draft.description.ignored.iter().zip(&draft.ignored_key_locations) {
             if matches!(place, Place::At(source, _) if *source > request_start) && !used.contains(path) {
                 let message = format!("none of the compared strategies has the setting `{path}`");
                 draft.problems.report(unknown_setting_error(message, *place));
@@ -262,13 +262,14 @@ fn validate_and_scale_variant(
     load_factor: Option<f64>,
     sources: &Sources,
 ) -> Result<Scenario, Refused> {
-    let origin = |sources: Sources| ScenarioSources { sources, file: FILE, stem: &base.name };
+    let origin =
+        |sources: Sources| ScenarioSources { sources, file: SCENARIO_FILE_SOURCE_ID, default_name: &base.name };
     let scenario = validate_and_build_scenario(root, origin(sources.clone()), problems.clone(), &base.own)?;
     let Some(times) = load_factor else { return Ok(scenario) };
     let (mut root, mut sources) = (scenario.table.clone(), sources.clone());
     for setting in more_load(&scenario, times) {
         if let Some(change) = Override::parse(&setting, "--load", &mut sources, &problems) {
-            change.apply(&mut root, EXCLUSIVE_KEYS, &problems);
+            change.apply(&mut root, MUTUALLY_EXCLUSIVE_KEY_GROUPS, &problems);
         }
     }
     validate_and_build_scenario(root, origin(sources), problems, &base.own)

@@ -2,22 +2,23 @@
 
 use crate::config::{Kind, Setting};
 use crate::scenario::settings::record::{
-    bool_setting, count_setting, dist_setting, estimate, period_setting, setting, settings_table_entry, span_setting,
+    bool_setting, count_setting, distribution_setting, duration_setting, estimate, nonzero_duration_setting,
+    settings_table_entry, unitless_setting,
 };
 use crate::scenario::settings::section::{PresetCatalog, TableDefinition};
 
 /// Defaults, with their sources, for how a load balancer retries a connection that a target refuses or ignores.
 pub(crate) struct RetryDefaults {
-    pub(crate) next_tries: &'static str,
-    pub(crate) tries_source: &'static str,
+    pub(crate) max_retries: &'static str,
+    pub(crate) max_retries_source: &'static str,
     pub(crate) connect_timeout: &'static str,
     pub(crate) timeout_source: &'static str,
 }
 
 /// AWS documents that a Classic ELB retries, but not how often or after what timeout.
-pub(crate) const ELB_RETRY: RetryDefaults = RetryDefaults {
-    next_tries: "2",
-    tries_source: "AWS Classic Load Balancers user guide, BackendConnectionErrors: failed connections are retried, so \
+pub(crate) const ELB_RETRY_DEFAULTS: RetryDefaults = RetryDefaults {
+    max_retries: "2",
+    max_retries_source: "AWS Classic Load Balancers user guide, BackendConnectionErrors: failed connections are retried, so \
         errors can outnumber requests; the retry count is rollproof's estimate",
     connect_timeout: "\"4s\"",
     timeout_source: estimate!(
@@ -25,9 +26,9 @@ pub(crate) const ELB_RETRY: RetryDefaults = RetryDefaults {
          instances behind it rebooted"
     ),
 };
-pub(crate) const NLB_RETRY: RetryDefaults = RetryDefaults {
-    next_tries: "0",
-    tries_source: "AWS Network Load Balancers user guide: all packets of a flow go to the target chosen by the flow \
+pub(crate) const NLB_RETRY_DEFAULTS: RetryDefaults = RetryDefaults {
+    max_retries: "0",
+    max_retries_source: "AWS Network Load Balancers user guide: all packets of a flow go to the target chosen by the flow \
         hash",
     connect_timeout: "\"4s\"",
     timeout_source: "rollproof's choice: the connect timeout is copied from the Classic ELB, and matters only if \
@@ -41,12 +42,12 @@ pub(crate) const fn retry_settings(defaults: &RetryDefaults) -> [Setting; 2] {
             "next_tries",
             "tries",
             0..=100,
-            defaults.next_tries,
+            defaults.max_retries,
             "Number of other targets that the load balancer tries when a connection is refused or times out. \
              Requests that were already sent are not retried.",
-            defaults.tries_source,
+            defaults.max_retries_source,
         ),
-        period_setting(
+        nonzero_duration_setting(
             "connect_timeout",
             defaults.connect_timeout,
             "How long the load balancer waits for a connection to a target before it tries the next one (see \
@@ -57,68 +58,81 @@ pub(crate) const fn retry_settings(defaults: &RetryDefaults) -> [Setting; 2] {
 }
 
 /// The presets for `[cluster.control_plane.load_balancer]`.
-pub(crate) static API_BALANCERS: PresetCatalog = PresetCatalog {
-    about: "The load balancer in front of the API servers. All API clients use it, except processes on control-plane \
+pub(crate) static API_LOAD_BALANCER_PRESETS: PresetCatalog = PresetCatalog {
+    description: "The load balancer in front of the API servers. All API clients use it, except processes on control-plane \
          nodes.",
-    all: &[&ELB_CLASSIC, &NLB, &HAPROXY, &NO_BALANCER, &KUBE_VIP, &KEEPALIVED, &TALOS_VIP],
+    presets: &[
+        &ELB_CLASSIC_PRESET_TABLE,
+        &NLB_PRESET_TABLE,
+        &HAPROXY_PRESET_TABLE,
+        &NO_LOAD_BALANCER_PRESET_TABLE,
+        &KUBE_VIP_PRESET_TABLE,
+        &KEEPALIVED_PRESET_TABLE,
+        &TALOS_VIP_PRESET_TABLE,
+    ],
     source: "kops release-1.18 pkg/model/awsmodel/api_loadbalancer.go: a Classic ELB",
 };
 
 /// The defaults of one API load balancer preset, as TOML values, and their sources.
 struct ApiBalancerDefaults {
     source: &'static str,
-    balance: &'static str,
-    balance_source: &'static str,
-    check: &'static str,
-    interval: &'static str,
-    timeout: &'static str,
-    threshold: &'static str,
+    algorithm: &'static str,
+    algorithm_source: &'static str,
+    health_check: &'static str,
+    check_interval: &'static str,
+    check_timeout: &'static str,
+    check_threshold: &'static str,
     connect_retry: &'static str,
     retry: RetryDefaults,
-    propagation: &'static str,
+    propagation_delay: &'static str,
     propagation_source: &'static str,
-    deregistration: &'static str,
-    lease: &'static str,
-    lease_source: &'static str,
-    on_down: &'static str,
+    deregistration_delay: &'static str,
+    vip_lease: &'static str,
+    vip_lease_source: &'static str,
+    on_unhealthy: &'static str,
     fail_open: &'static str,
 }
 
 /// The source cited for `lease` in presets that have no virtual IP.
-const NO_LEASE: &str =
+const UNUSED_LEASE_DURATION_SOURCE: &str =
     "rollproof's choice: the lease duration is unused for this load balancer, because only a virtual IP has a lease";
 
-const HEALTH_CHECK_TIMEOUT: &str = "Time after which an unanswered health check counts as failed.";
+const HEALTH_CHECK_TIMEOUT_HELP: &str = "Time after which an unanswered health check counts as failed.";
 
 const fn api_load_balancer_settings(defaults: &ApiBalancerDefaults) -> [Setting; 14] {
     let source = defaults.source;
     let [next_tries, connect_timeout] = retry_settings(&defaults.retry);
     let [propagation, deregistration, lease] = propagation_delay_settings(defaults);
     [
-        setting(
+        unitless_setting(
             "balance",
             Kind::Choice(&["random", "round-robin", "held", "preferred"]),
-            defaults.balance,
+            defaults.algorithm,
             "How new connections are assigned to healthy API servers: `random` or `round-robin`; `held`: all go to \
              the node that holds the virtual IP; `preferred`: like `held`, but the first healthy control-plane node \
              takes the IP back.",
-            defaults.balance_source,
+            defaults.algorithm_source,
         ),
-        setting(
+        unitless_setting(
             "check",
             Kind::Choice(&["tcp", "healthz", "readyz"]),
-            defaults.check,
+            defaults.health_check,
             "Health check for API servers: a TCP connection, /healthz or /readyz. Only /readyz starts failing at \
              SIGTERM.",
             source,
         ),
-        period_setting("interval", defaults.interval, "Interval between health checks of each API server.", source),
-        period_setting("timeout", defaults.timeout, HEALTH_CHECK_TIMEOUT, source),
+        nonzero_duration_setting(
+            "interval",
+            defaults.check_interval,
+            "Interval between health checks of each API server.",
+            source,
+        ),
+        nonzero_duration_setting("timeout", defaults.check_timeout, HEALTH_CHECK_TIMEOUT_HELP, source),
         count_setting(
             "unhealthy_threshold",
             "failures",
             1..=100,
-            defaults.threshold,
+            defaults.check_threshold,
             "Consecutive failed health checks before an API server is marked unhealthy.",
             source,
         ),
@@ -126,11 +140,11 @@ const fn api_load_balancer_settings(defaults: &ApiBalancerDefaults) -> [Setting;
             "healthy_threshold",
             "successes",
             1..=100,
-            defaults.threshold,
+            defaults.check_threshold,
             "Consecutive successful health checks before an API server is marked healthy.",
             source,
         ),
-        span_setting(
+        duration_setting(
             "connect_retry",
             defaults.connect_retry,
             "How long the load balancer retries an API server that refuses connections before the client gets the \
@@ -142,10 +156,10 @@ const fn api_load_balancer_settings(defaults: &ApiBalancerDefaults) -> [Setting;
         propagation,
         deregistration,
         lease,
-        setting(
+        unitless_setting(
             "on_down",
             Kind::Choice(&["keep", "cut"]),
-            defaults.on_down,
+            defaults.on_unhealthy,
             "Whether the load balancer keeps (`keep`) or closes (`cut`) open connections to an API server that is \
              marked unhealthy.",
             source,
@@ -163,255 +177,259 @@ const fn api_load_balancer_settings(defaults: &ApiBalancerDefaults) -> [Setting;
 /// Defines the settings for how long a change in health or registration takes to affect new connections.
 const fn propagation_delay_settings(defaults: &ApiBalancerDefaults) -> [Setting; 3] {
     [
-        dist_setting(
+        distribution_setting(
             "propagation",
-            defaults.propagation,
+            defaults.propagation_delay,
             "Delay between a change in an API server's health status and its effect on new connections.",
             defaults.propagation_source,
         ),
-        dist_setting(
+        distribution_setting(
             "deregistration",
-            defaults.deregistration,
+            defaults.deregistration_delay,
             "Time from a deregistration request until the API server gets no new connections. For a virtual IP: time \
              from the holder's graceful shutdown until another node takes over.",
             defaults.propagation_source,
         ),
-        dist_setting(
+        distribution_setting(
             "lease",
-            defaults.lease,
+            defaults.vip_lease,
             "How long a virtual IP stays with an unresponsive control-plane node before another node can take it over.",
-            defaults.lease_source,
+            defaults.vip_lease_source,
         ),
     ]
 }
 
-static ELB_CLASSIC: TableDefinition = TableDefinition {
+static ELB_CLASSIC_PRESET_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "elb-classic",
         "An AWS Classic Load Balancer (ELB), as configured by kOps up to 1.18.",
         &ELB_CLASSIC_SETTINGS,
-        &[KOPS_ELB],
+        &[KOPS_ELB_SOURCE],
     ),
     optionals: &[],
 };
-const KOPS_ELB: &str = "kops release-1.18 pkg/model/awsmodel/api_loadbalancer.go";
+const KOPS_ELB_SOURCE: &str = "kops release-1.18 pkg/model/awsmodel/api_loadbalancer.go";
 static ELB_CLASSIC_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefaults {
-    source: KOPS_ELB,
-    balance: "\"random\"",
-    balance_source: "AWS Classic Load Balancers user guide: each load balancer node runs its own round robin for TCP \
+    source: KOPS_ELB_SOURCE,
+    algorithm: "\"random\"",
+    algorithm_source: "AWS Classic Load Balancers user guide: each load balancer node runs its own round robin for TCP \
         connections",
-    check: "\"tcp\"",
-    interval: "\"10s\"",
-    timeout: "\"5s\"",
-    threshold: "2",
+    health_check: "\"tcp\"",
+    check_interval: "\"10s\"",
+    check_timeout: "\"5s\"",
+    check_threshold: "2",
     connect_retry: "\"0s\"",
-    retry: ELB_RETRY,
-    propagation: "{ uniform = [\"1s\", \"3s\"] }",
+    retry: ELB_RETRY_DEFAULTS,
+    propagation_delay: "{ uniform = [\"1s\", \"3s\"] }",
     propagation_source: estimate!("a Classic ELB applies health and registration changes within seconds"),
-    deregistration: "{ uniform = [\"1s\", \"5s\"] }",
-    lease: "\"0s\"",
-    lease_source: NO_LEASE,
-    on_down: "\"keep\"",
+    deregistration_delay: "{ uniform = [\"1s\", \"5s\"] }",
+    vip_lease: "\"0s\"",
+    vip_lease_source: UNUSED_LEASE_DURATION_SOURCE,
+    on_unhealthy: "\"keep\"",
     fail_open: "false",
 });
 
-static NLB: TableDefinition = TableDefinition {
+static NLB_PRESET_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "nlb",
         "An AWS Network Load Balancer (NLB), as configured by current kOps releases.",
         &NLB_SETTINGS,
-        &[KOPS_NLB, "aws/containers-roadmap issue 470", "kubernetes-sigs/cluster-api-provider-aws issue 5475"],
+        &[KOPS_NLB_SOURCE, "aws/containers-roadmap issue 470", "kubernetes-sigs/cluster-api-provider-aws issue 5475"],
     ),
     optionals: &[],
 };
-const KOPS_NLB: &str = "kops pkg/model/awsmodel/api_loadbalancer.go; AWS NLB documentation";
+const KOPS_NLB_SOURCE: &str = "kops pkg/model/awsmodel/api_loadbalancer.go; AWS NLB documentation";
 static NLB_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefaults {
-    source: KOPS_NLB,
-    balance: "\"random\"",
-    balance_source: "AWS Network Load Balancers user guide: targets are chosen by flow hash",
-    check: "\"tcp\"",
-    interval: "\"10s\"",
-    timeout: "\"10s\"",
-    threshold: "2",
+    source: KOPS_NLB_SOURCE,
+    algorithm: "\"random\"",
+    algorithm_source: "AWS Network Load Balancers user guide: targets are chosen by flow hash",
+    health_check: "\"tcp\"",
+    check_interval: "\"10s\"",
+    check_timeout: "\"10s\"",
+    check_threshold: "2",
     connect_retry: "\"0s\"",
-    retry: NLB_RETRY,
-    propagation: "{ uniform = [\"30s\", \"40s\"] }",
+    retry: NLB_RETRY_DEFAULTS,
+    propagation_delay: "{ uniform = [\"30s\", \"40s\"] }",
     propagation_source: "aws/containers-roadmap issue 470: traffic continues for 30 to 40 s after a target is marked \
         unhealthy, and about 120 s after deregistration",
-    deregistration: "{ uniform = [\"100s\", \"140s\"] }",
-    lease: "\"0s\"",
-    lease_source: NO_LEASE,
-    on_down: "\"cut\"",
+    deregistration_delay: "{ uniform = [\"100s\", \"140s\"] }",
+    vip_lease: "\"0s\"",
+    vip_lease_source: UNUSED_LEASE_DURATION_SOURCE,
+    on_unhealthy: "\"cut\"",
     fail_open: "true",
 });
 
-static HAPROXY: TableDefinition = TableDefinition {
+static HAPROXY_PRESET_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "haproxy",
         "HAProxy with a /readyz health check. It closes the sessions of an API server that is marked down.",
         &HAPROXY_SETTINGS,
-        &[HAPROXY_DOC],
+        &[HAPROXY_MANUAL_SOURCE],
     ),
     optionals: &[],
 };
-const HAPROXY_DOC: &str =
+const HAPROXY_MANUAL_SOURCE: &str =
     "HAProxy 2.6 configuration manual: inter 2s, 3 retries 1 s apart; fall 2, on-marked-down shutdown-sessions";
-const HAPROXY_RETRY: RetryDefaults = RetryDefaults {
-    next_tries: "0",
-    tries_source: "HAProxy 2.6 configuration manual: all retries go to the same server without option redispatch",
+const HAPROXY_RETRY_DEFAULTS: RetryDefaults = RetryDefaults {
+    max_retries: "0",
+    max_retries_source: "HAProxy 2.6 configuration manual: all retries go to the same server without option redispatch",
     connect_timeout: "\"5s\"",
     timeout_source: "kubeadm docs/ha-considerations.md: timeout connect 5s",
 };
 static HAPROXY_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefaults {
-    source: HAPROXY_DOC,
-    balance: "\"round-robin\"",
-    balance_source: "HAProxy 2.6 configuration manual, balance: roundrobin by default",
-    check: "\"readyz\"",
-    interval: "\"2s\"",
-    timeout: "\"2s\"",
-    threshold: "2",
+    source: HAPROXY_MANUAL_SOURCE,
+    algorithm: "\"round-robin\"",
+    algorithm_source: "HAProxy 2.6 configuration manual, balance: roundrobin by default",
+    health_check: "\"readyz\"",
+    check_interval: "\"2s\"",
+    check_timeout: "\"2s\"",
+    check_threshold: "2",
     connect_retry: "\"3s\"",
-    retry: HAPROXY_RETRY,
-    propagation: "\"0s\"",
-    propagation_source: HAPROXY_DOC,
-    deregistration: "\"0s\"",
-    lease: "\"0s\"",
-    lease_source: NO_LEASE,
-    on_down: "\"cut\"",
+    retry: HAPROXY_RETRY_DEFAULTS,
+    propagation_delay: "\"0s\"",
+    propagation_source: HAPROXY_MANUAL_SOURCE,
+    deregistration_delay: "\"0s\"",
+    vip_lease: "\"0s\"",
+    vip_lease_source: UNUSED_LEASE_DURATION_SOURCE,
+    on_unhealthy: "\"cut\"",
     fail_open: "false",
 });
 
-static NO_BALANCER: TableDefinition = TableDefinition {
+static NO_LOAD_BALANCER_PRESET_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "none",
         "No load balancer: clients find API servers through DNS and cache the records for one minute.",
         &NO_BALANCER_SETTINGS,
-        &[DNS],
+        &[KOPS_DNS_TTL_SOURCE],
     ),
     optionals: &[],
 };
-const DNS: &str = "kops dns-controller/pkg/dns/dnscontroller.go: DNS records have a TTL of 60 s";
-const GO_DIALER: &str =
+const KOPS_DNS_TTL_SOURCE: &str = "kops dns-controller/pkg/dns/dnscontroller.go: DNS records have a TTL of 60 s";
+const GO_DIALER_RETRY_SOURCE: &str =
     "Go net.Dialer: tries each resolved address in turn, splitting a 30 s timeout over three control-plane nodes";
-const DNS_RETRY: RetryDefaults =
-    RetryDefaults { next_tries: "2", tries_source: GO_DIALER, connect_timeout: "\"10s\"", timeout_source: GO_DIALER };
+const DNS_RETRY_DEFAULTS: RetryDefaults = RetryDefaults {
+    max_retries: "2",
+    max_retries_source: GO_DIALER_RETRY_SOURCE,
+    connect_timeout: "\"10s\"",
+    timeout_source: GO_DIALER_RETRY_SOURCE,
+};
 static NO_BALANCER_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefaults {
-    source: DNS,
-    balance: "\"random\"",
-    balance_source: "DNS round robin: the order of the addresses changes with each response",
-    check: "\"tcp\"",
-    interval: "\"5s\"",
-    timeout: "\"5s\"",
-    threshold: "1",
+    source: KOPS_DNS_TTL_SOURCE,
+    algorithm: "\"random\"",
+    algorithm_source: "DNS round robin: the order of the addresses changes with each response",
+    health_check: "\"tcp\"",
+    check_interval: "\"5s\"",
+    check_timeout: "\"5s\"",
+    check_threshold: "1",
     connect_retry: "\"0s\"",
-    retry: DNS_RETRY,
-    propagation: "{ uniform = [\"0s\", \"60s\"] }",
-    propagation_source: DNS,
-    deregistration: "{ uniform = [\"0s\", \"60s\"] }",
-    lease: "\"0s\"",
-    lease_source: NO_LEASE,
-    on_down: "\"keep\"",
+    retry: DNS_RETRY_DEFAULTS,
+    propagation_delay: "{ uniform = [\"0s\", \"60s\"] }",
+    propagation_source: KOPS_DNS_TTL_SOURCE,
+    deregistration_delay: "{ uniform = [\"0s\", \"60s\"] }",
+    vip_lease: "\"0s\"",
+    vip_lease_source: UNUSED_LEASE_DURATION_SOURCE,
+    on_unhealthy: "\"keep\"",
     fail_open: "true",
 });
 
-static KUBE_VIP: TableDefinition = TableDefinition {
+static KUBE_VIP_PRESET_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "kube-vip",
         "A kube-vip virtual IP, served by the control-plane node that holds a Kubernetes Lease.",
         &KUBE_VIP_SETTINGS,
-        &[KUBE_VIP_LEASE],
+        &[KUBE_VIP_LEASE_SOURCE],
     ),
     optionals: &[],
 };
-const KUBE_VIP_LEASE: &str = "kube-vip cmd/kube-vip.go and pkg/election: lease duration 15 s, renew deadline 10 s, \
+const KUBE_VIP_LEASE_SOURCE: &str = "kube-vip cmd/kube-vip.go and pkg/election: lease duration 15 s, renew deadline 10 s, \
     retry period 2 s; the lease is released on graceful shutdown";
-const VIRTUAL_IP_RETRY: RetryDefaults = RetryDefaults {
-    next_tries: "0",
-    tries_source: "only one control-plane node serves a virtual IP at a time, so there is no other target to try",
+const VIRTUAL_IP_RETRY_DEFAULTS: RetryDefaults = RetryDefaults {
+    max_retries: "0",
+    max_retries_source: "only one control-plane node serves a virtual IP at a time, so there is no other target to try",
     connect_timeout: "\"4s\"",
     timeout_source: "rollproof's choice: the connect timeout is copied from the Classic ELB, and matters only if \
                      `next_tries` is above 0",
 };
 static KUBE_VIP_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefaults {
     source: "kube-vip renews its lease through the local API server every 2 s and gives up after 10 to 15 s",
-    balance: "\"held\"",
-    balance_source: KUBE_VIP_LEASE,
-    check: "\"healthz\"",
-    interval: "\"2s\"",
-    timeout: "\"2s\"",
-    threshold: "7",
+    algorithm: "\"held\"",
+    algorithm_source: KUBE_VIP_LEASE_SOURCE,
+    health_check: "\"healthz\"",
+    check_interval: "\"2s\"",
+    check_timeout: "\"2s\"",
+    check_threshold: "7",
     connect_retry: "\"0s\"",
-    retry: VIRTUAL_IP_RETRY,
-    propagation: "{ uniform = [\"0s\", \"2400ms\"] }",
+    retry: VIRTUAL_IP_RETRY_DEFAULTS,
+    propagation_delay: "{ uniform = [\"0s\", \"2400ms\"] }",
     propagation_source: "client-go leaderelection: standby candidates retry every 2 s, with a jitter factor of 1.2",
-    deregistration: "{ uniform = [\"0s\", \"2400ms\"] }",
-    lease: "{ uniform = [\"13s\", \"17400ms\"] }",
-    lease_source: KUBE_VIP_LEASE,
-    on_down: "\"cut\"",
+    deregistration_delay: "{ uniform = [\"0s\", \"2400ms\"] }",
+    vip_lease: "{ uniform = [\"13s\", \"17400ms\"] }",
+    vip_lease_source: KUBE_VIP_LEASE_SOURCE,
+    on_unhealthy: "\"cut\"",
     fail_open: "false",
 });
 
-static KEEPALIVED: TableDefinition = TableDefinition {
+static KEEPALIVED_PRESET_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "keepalived",
         "A keepalived virtual IP whose check script queries the local API server. The first control-plane node has \
          priority.",
         &KEEPALIVED_SETTINGS,
-        &[KUBEADM_HA, VRRP],
+        &[KUBEADM_HA_GUIDE_SOURCE, VRRP_FAILOVER_SOURCE],
     ),
     optionals: &[],
 };
-const KUBEADM_HA: &str =
+const KUBEADM_HA_GUIDE_SOURCE: &str =
     "kubeadm docs/ha-considerations.md: a check every 3 s, fall 10, rise 2, priorities 101 and 100";
-const VRRP: &str = "RFC 5798: advertisements are 1 s apart; failover takes three missed ones plus the skew time (0.6 \
+const VRRP_FAILOVER_SOURCE: &str = "RFC 5798: advertisements are 1 s apart; failover takes three missed ones plus the skew time (0.6 \
     s at priority 100), or only the skew time if the holder resigns";
 static KEEPALIVED_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefaults {
-    source: KUBEADM_HA,
-    balance: "\"preferred\"",
-    balance_source: KUBEADM_HA,
-    check: "\"healthz\"",
-    interval: "\"3s\"",
-    timeout: "\"3s\"",
-    threshold: "10",
+    source: KUBEADM_HA_GUIDE_SOURCE,
+    algorithm: "\"preferred\"",
+    algorithm_source: KUBEADM_HA_GUIDE_SOURCE,
+    health_check: "\"healthz\"",
+    check_interval: "\"3s\"",
+    check_timeout: "\"3s\"",
+    check_threshold: "10",
     connect_retry: "\"0s\"",
-    retry: VIRTUAL_IP_RETRY,
-    propagation: "{ uniform = [\"0s\", \"1s\"] }",
-    propagation_source: VRRP,
-    deregistration: "\"600ms\"",
-    lease: "{ uniform = [\"2600ms\", \"3600ms\"] }",
-    lease_source: VRRP,
-    on_down: "\"cut\"",
+    retry: VIRTUAL_IP_RETRY_DEFAULTS,
+    propagation_delay: "{ uniform = [\"0s\", \"1s\"] }",
+    propagation_source: VRRP_FAILOVER_SOURCE,
+    deregistration_delay: "\"600ms\"",
+    vip_lease: "{ uniform = [\"2600ms\", \"3600ms\"] }",
+    vip_lease_source: VRRP_FAILOVER_SOURCE,
+    on_unhealthy: "\"cut\"",
     fail_open: "false",
 });
 
-static TALOS_VIP: TableDefinition = TableDefinition {
+static TALOS_VIP_PRESET_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "talos-vip",
         "The Talos virtual IP, served by the control-plane node that wins an election in etcd.",
         &TALOS_VIP_SETTINGS,
-        &[TALOS, "siderolabs/talos issue 7859"],
+        &[TALOS_VIP_ELECTION_SOURCE, "siderolabs/talos issue 7859"],
     ),
     optionals: &[],
 };
-const TALOS: &str = "siderolabs/talos internal/app/machined/pkg/controllers/network/operator/vip.go: the election \
+const TALOS_VIP_ELECTION_SOURCE: &str = "siderolabs/talos internal/app/machined/pkg/controllers/network/operator/vip.go: the election \
     uses a 60 s session, which a node gives up when etcd stops or its kube-apiserver static pod is gone";
 static TALOS_VIP_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefaults {
     source: "siderolabs/talos kubelet_static_pod.go: Talos polls the kubelet for its static pods every 15 s",
-    balance: "\"held\"",
-    balance_source: TALOS,
-    check: "\"tcp\"",
-    interval: "\"15s\"",
-    timeout: "\"1s\"",
-    threshold: "1",
+    algorithm: "\"held\"",
+    algorithm_source: TALOS_VIP_ELECTION_SOURCE,
+    health_check: "\"tcp\"",
+    check_interval: "\"15s\"",
+    check_timeout: "\"1s\"",
+    check_threshold: "1",
     connect_retry: "\"0s\"",
-    retry: VIRTUAL_IP_RETRY,
-    propagation: "{ uniform = [\"0s\", \"1s\"] }",
+    retry: VIRTUAL_IP_RETRY_DEFAULTS,
+    propagation_delay: "{ uniform = [\"0s\", \"1s\"] }",
     propagation_source: estimate!(
         "the next elected node takes over the virtual IP and announces it by ARP within a second"
     ),
-    deregistration: "{ uniform = [\"0s\", \"1s\"] }",
-    lease: "{ uniform = [\"40s\", \"60s\"] }",
-    lease_source: "etcd client concurrency.Session: a 60 s session is renewed every 20 s",
-    on_down: "\"cut\"",
+    deregistration_delay: "{ uniform = [\"0s\", \"1s\"] }",
+    vip_lease: "{ uniform = [\"40s\", \"60s\"] }",
+    vip_lease_source: "etcd client concurrency.Session: a 60 s session is renewed every 20 s",
+    on_unhealthy: "\"cut\"",
     fail_open: "false",
 });

@@ -2,11 +2,11 @@
 
 use crate::config::{Table, ValueKind};
 use crate::strategy::managed::ManagedProvider;
-use crate::strategy::runbook::{KOPS_KEY, RUNBOOK};
+use crate::strategy::runbook::{KOPS_RELEASE_SETTING_KEY, RUNBOOK_STRATEGY};
 
 /// The key in `[cluster.control_plane]` that names the provider.
-pub(crate) const KEY: &str = "managed";
-pub(crate) const PROVIDERS: [(&str, ManagedProvider); 3] =
+pub(crate) const MANAGED_CONTROL_PLANE_KEY: &str = "managed";
+pub(crate) const MANAGED_PROVIDERS_BY_NAME: [(&str, ManagedProvider); 3] =
     [("eks", ManagedProvider::Eks), ("gke", ManagedProvider::Gke), ("aks", ManagedProvider::Aks)];
 
 /// A cloud provider with a managed Kubernetes service.
@@ -38,7 +38,8 @@ fn strategy_string_setting<'t>(root: &'t Table, key: &str) -> Option<&'t str> {
 
 /// Whether the strategy is a kOps one, or a runbook that names a kOps release. Either implies a kOps cluster.
 pub(crate) fn uses_kops_strategy(root: &Table) -> bool {
-    let release = strategy_string_setting(root, KOPS_KEY).filter(|_| strategy_name(root) == Some(RUNBOOK.entry.name));
+    let release = strategy_string_setting(root, KOPS_RELEASE_SETTING_KEY)
+        .filter(|_| strategy_name(root) == Some(RUNBOOK_STRATEGY.entry.name));
     release.or(strategy_name(root)).is_some_and(|name| name.starts_with("kops"))
 }
 
@@ -97,6 +98,6 @@ fn control_plane_provider_in(root: &Table) -> Option<ManagedProvider> {
         let ValueKind::Table(inner) = &table.get(key)?.kind else { return None };
         table = inner;
     }
-    let ValueKind::String(name) = &table.get(KEY)?.kind else { return None };
-    PROVIDERS.into_iter().find(|(known, _)| known == name).map(|(_, provider)| provider)
+    let ValueKind::String(name) = &table.get(MANAGED_CONTROL_PLANE_KEY)?.kind else { return None };
+    MANAGED_PROVIDERS_BY_NAME.into_iter().find(|(known, _)| known == name).map(|(_, provider)| provider)
 }

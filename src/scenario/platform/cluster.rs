@@ -1,12 +1,15 @@
 //! `[cluster]`: Kubernetes versions, the control plane, etcd and component latencies.
 
-use super::balancer_records::API_BALANCERS;
+use super::balancer_records::API_LOAD_BALANCER_PRESETS;
 use super::cloud;
+use super::control_plane_records::{
+    API_SERVER_TABLE, CLUSTER_TIMINGS_TABLE, CONTROL_PLANE_TABLE, CONTROLLER_MANAGER_TABLE, ETCD_TABLE,
+    ETCD_VERSION_SOURCE,
+};
 use super::layout::ParsedNodeGroup;
 use super::managed;
-use super::plane_records::{API_SERVER, CONTROL_PLANE, CONTROLLERS, ETCD_SECTION, ETCD_VERSION_SOURCE, TIMINGS};
 use super::pool::{build_machine_spec, build_node_group_spec};
-use super::pool_records::{CLOUD, MACHINES, NODE_GROUPS};
+use super::pool_records::{CLOUD_SETTINGS_TABLE, INSTANCE_PRESETS, NODE_GROUP_PRESETS};
 use crate::base::{Span, Version};
 use crate::config::{Item, Place, Problem, Reader, Table, code};
 use crate::scenario::context::ReadContext;
@@ -19,20 +22,20 @@ use crate::world::spec::{
 };
 
 /// The parsed `[cluster]` table.
-pub(crate) struct Cluster {
+pub(crate) struct ParsedCluster {
     pub(crate) control_plane: ControlPlaneSpec,
     pub(crate) timings: Timings,
     /// The maximum number of instances that the cloud account may run.
-    pub(crate) quota: Option<u32>,
-    pub(crate) given: ClusterSourceLocations,
-    pub(crate) nodes: ParsedControlPlaneOptions,
-    pub(crate) allows_pending: bool,
+    pub(crate) instance_quota: Option<u32>,
+    pub(crate) source_locations: ClusterSourceLocations,
+    pub(crate) control_plane_options: ParsedControlPlaneOptions,
+    pub(crate) allows_pending_pods: bool,
 }
 
 /// The keys of `[cluster.control_plane]` that are not stored in its spec, such as node labels and taints.
 pub(crate) struct ParsedControlPlaneOptions {
-    pub(crate) keys: ParsedNodeGroup,
-    pub(crate) hidden: bool,
+    pub(crate) node_group: ParsedNodeGroup,
+    pub(crate) is_hidden: bool,
     pub(crate) controller_limits: ControllerLimits,
     pub(crate) managed: Option<managed::ManagedControlPlaneSetting>,
 }
@@ -41,46 +44,46 @@ pub(crate) struct ParsedControlPlaneOptions {
 pub(crate) struct ClusterSourceLocations {
     pub(crate) replicas: Place,
     /// The location of `version.to`.
-    pub(crate) target: Place,
+    pub(crate) target_version: Place,
     /// Whether `version.from` and `version.to` are both present and valid.
-    pub(crate) versions: bool,
+    pub(crate) has_valid_versions: bool,
 }
 
 /// The default `shutdown_grace` with kOps 1.23 and later: 30 s, minus the 10 s reserved for critical pods.
-const KOPS_SHUTDOWN_GRACE: Span = Span::secs(20);
+const KOPS_NODE_SHUTDOWN_GRACE_PERIOD: Span = Span::secs(20);
 
 /// Placeholder for a missing or invalid version, so that parsing can continue after the error is reported.
 const PLACEHOLDER_VERSION: Version = Version::new(1, 14, 0);
 
 /// Reads `[cluster]`. If it is absent, the caller has already reported that.
-pub(crate) fn read_cluster_table(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Cluster {
+pub(crate) fn read_cluster_table(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> ParsedCluster {
     let empty = Table::empty(item.place());
     let mut cluster = item.table().unwrap_or_else(|| Reader::new(&empty, ctx.problems));
     let version = if item.is_table() { cluster.required("version") } else { cluster.optional("version") };
     let (from, to, target, versions) = read_from_and_to_versions(ctx, &version);
     if ctx.is_kops && from.at_least(1, 23) {
-        ctx.shutdown_grace = KOPS_SHUTDOWN_GRACE;
+        ctx.shutdown_grace = KOPS_NODE_SHUTDOWN_GRACE_PERIOD;
     }
     let etcd = read_etcd(ctx, &cluster.optional("etcd"), from, to);
     let plane = read_control_plane(ctx, &cluster.optional("control_plane"), from, to, etcd);
     let (control_plane, nodes, replicas) = plane;
-    let timings = TableValues::read_or_defaults(&TIMINGS, &cluster.optional("timings"));
-    ctx.page.write_table("[cluster.timings]", &timings.to_toml_lines());
-    let cloud = TableValues::read_or_defaults(&CLOUD, &cluster.optional("cloud"));
-    ctx.page.write_table("[cluster.cloud]", &cloud.to_toml_lines());
+    let timings = TableValues::read_or_defaults(&CLUSTER_TIMINGS_TABLE, &cluster.optional("timings"));
+    ctx.resolved_toml.write_table("[cluster.timings]", &timings.to_toml_lines());
+    let cloud = TableValues::read_or_defaults(&CLOUD_SETTINGS_TABLE, &cluster.optional("cloud"));
+    ctx.resolved_toml.write_table("[cluster.cloud]", &cloud.to_toml_lines());
     let quota = cloud.optional_setting_values("quota").map(|values| values.count("quota") as u32);
     let allows_pending = cluster.optional("allow_pending_pods").bool().unwrap_or(false);
     if allows_pending {
-        ctx.page.write_table("[cluster]", &["allow_pending_pods = true".to_owned()]);
+        ctx.resolved_toml.write_table("[cluster]", &["allow_pending_pods = true".to_owned()]);
     }
     cluster.finish();
-    Cluster {
+    ParsedCluster {
         control_plane,
-        nodes,
-        allows_pending,
-        quota,
+        control_plane_options: nodes,
+        allows_pending_pods: allows_pending,
+        instance_quota: quota,
         timings: build_timings(&timings),
-        given: ClusterSourceLocations { replicas, target, versions },
+        source_locations: ClusterSourceLocations { replicas, target_version: target, has_valid_versions: versions },
     }
 }
 
@@ -102,7 +105,7 @@ fn read_from_and_to_versions(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> (Ver
         );
         ctx.problems.report(Problem::warning(code::VALUE, message, place));
     }
-    ctx.page.write_table("[cluster.version]", &[format!("from = \"{from}\""), format!("to = \"{to}\"")]);
+    ctx.resolved_toml.write_table("[cluster.version]", &[format!("from = \"{from}\""), format!("to = \"{to}\"")]);
     (from, to, place, given)
 }
 
@@ -111,9 +114,9 @@ fn read_etcd(ctx: &mut ReadContext<'_>, item: &Item<'_>, from: Version, to: Vers
     let mut lines = [("from", etcd_from), ("to", etcd_to)]
         .map(|(key, version)| format!("version.{key} = \"{version}\"  # default: {ETCD_VERSION_SOURCE}"));
     let fields = match item.table() {
-        None => TableValues::defaults(&ETCD_SECTION),
+        None => TableValues::defaults(&ETCD_TABLE),
         Some(mut reader) => {
-            let fields = TableValues::read(&ETCD_SECTION, &mut reader);
+            let fields = TableValues::read(&ETCD_TABLE, &mut reader);
             if let Some(mut version) = reader.optional("version").table() {
                 for (index, (key, slot)) in [("from", &mut etcd_from), ("to", &mut etcd_to)].into_iter().enumerate() {
                     if let Some(given) = version.optional(key).version() {
@@ -127,7 +130,7 @@ fn read_etcd(ctx: &mut ReadContext<'_>, item: &Item<'_>, from: Version, to: Vers
             fields
         }
     };
-    ctx.page.write_table("[cluster.etcd]", &[lines.to_vec(), fields.to_toml_lines()].concat());
+    ctx.resolved_toml.write_table("[cluster.etcd]", &[lines.to_vec(), fields.to_toml_lines()].concat());
     let spec = EtcdSpec {
         from: etcd_from,
         to: etcd_to,
@@ -137,10 +140,10 @@ fn read_etcd(ctx: &mut ReadContext<'_>, item: &Item<'_>, from: Version, to: Vers
         fsync: fields.values.dist("fsync"),
         fsync_busy: fields.optional_setting_values("fsync_busy").map(|values| values.dist("fsync_busy")),
     };
-    if spec.election < spec.heartbeat * MIN_ELECTION_HEARTBEATS {
+    if spec.election < spec.heartbeat * MIN_ELECTION_TIMEOUT_IN_HEARTBEATS {
         let place = fields.location_if_set("election").or(fields.location_if_set("heartbeat")).unwrap_or(item.place());
         let message = format!(
-            "etcd would not start: its election timeout ({}) must be at least {MIN_ELECTION_HEARTBEATS} times its \
+            "etcd would not start: its election timeout ({}) must be at least {MIN_ELECTION_TIMEOUT_IN_HEARTBEATS} times its \
              heartbeat interval ({})",
             spec.election, spec.heartbeat
         );
@@ -151,7 +154,7 @@ fn read_etcd(ctx: &mut ReadContext<'_>, item: &Item<'_>, from: Version, to: Vers
 }
 
 /// The minimum etcd election timeout, in heartbeat intervals. Source: etcd embed/config.go, Validate.
-const MIN_ELECTION_HEARTBEATS: u64 = 5;
+const MIN_ELECTION_TIMEOUT_IN_HEARTBEATS: u64 = 5;
 
 fn read_control_plane(
     ctx: &mut ReadContext<'_>,
@@ -162,25 +165,25 @@ fn read_control_plane(
 ) -> (ControlPlaneSpec, ParsedControlPlaneOptions, Place) {
     let empty = Table::empty(item.place());
     let mut reader = item.table().unwrap_or_else(|| Reader::new(&empty, ctx.problems));
-    let own = TableValues::read(&CONTROL_PLANE, &mut reader);
-    let (keys, provider) = (ParsedNodeGroup::read(&mut reader), reader.optional(cloud::KEY));
+    let own = TableValues::read(&CONTROL_PLANE_TABLE, &mut reader);
+    let (keys, provider) = (ParsedNodeGroup::read(&mut reader), reader.optional(cloud::MANAGED_CONTROL_PLANE_KEY));
     let managed = managed::read_managed_setting(&provider);
-    let balancer = API_BALANCERS.read(&reader.optional("load_balancer"));
-    let server = TableValues::read_or_defaults(&API_SERVER, &reader.optional("api_server"));
-    let controllers = TableValues::read_or_defaults(&CONTROLLERS, &reader.optional("controllers"));
+    let balancer = API_LOAD_BALANCER_PRESETS.read(&reader.optional("load_balancer"));
+    let server = TableValues::read_or_defaults(&API_SERVER_TABLE, &reader.optional("api_server"));
+    let controllers = TableValues::read_or_defaults(&CONTROLLER_MANAGER_TABLE, &reader.optional("controllers"));
     let nodes = ParsedControlPlaneOptions {
-        keys,
-        hidden: own.values.flag("hidden"),
+        node_group: keys,
+        is_hidden: own.values.flag("hidden"),
         managed,
         controller_limits: build_controller_limits(&controllers),
     };
-    let machines = MACHINES.read(&reader.optional("machine"));
-    let groups = NODE_GROUPS.read(&reader.optional("group"));
+    let machines = INSTANCE_PRESETS.read(&reader.optional("machine"));
+    let groups = NODE_GROUP_PRESETS.read(&reader.optional("group"));
     reader.finish();
-    let page = &mut ctx.page;
+    let page = &mut ctx.resolved_toml;
     page.write_table("[cluster.control_plane]", &own.to_toml_lines());
-    page.write_key_if_set(cloud::KEY, &provider);
-    page.write_lines(&nodes.keys.lines);
+    page.write_key_if_set(cloud::MANAGED_CONTROL_PLANE_KEY, &provider);
+    page.write_lines(&nodes.node_group.toml_lines);
     page.write_table("[cluster.control_plane.load_balancer]", &balancer.to_toml_lines());
     page.write_table("[cluster.control_plane.api_server]", &server.to_toml_lines());
     page.write_table("[cluster.control_plane.controllers]", &controllers.to_toml_lines());

@@ -2,7 +2,7 @@
 
 use serde_json::{Value as Json, json};
 
-use super::cloud::{KEY, PROVIDERS};
+use super::cloud::{MANAGED_CONTROL_PLANE_KEY, MANAGED_PROVIDERS_BY_NAME};
 use crate::config::{Diagnostics, Item, Place, Problem, ValueKind, code};
 use crate::scenario::upgrade::strategy::Chosen;
 use crate::strategy::machinery::{Groups, Stage, Step};
@@ -21,16 +21,16 @@ pub(crate) struct ManagedControlPlaneSetting {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ControlPlaneHosting {
     SelfHosted,
-    /// The strategy includes this provider's upgrade of the control plane.
-    InStrategy(ManagedProvider),
-    /// This provider upgrades the control plane before the strategy starts on the workers.
-    BeforeStrategy(ManagedProvider),
+    /// The upgrade strategy itself includes the given provider's upgrade of the managed control plane.
+    UpgradedByStrategy(ManagedProvider),
+    /// The given provider upgrades the managed control plane before the strategy starts on the workers.
+    UpgradedBeforeStrategy(ManagedProvider),
 }
 
 pub(crate) fn read_managed_setting(item: &Item<'_>) -> Option<ManagedControlPlaneSetting> {
     let provider = match item.value()?.kind {
         ValueKind::Bool(is_managed) => is_managed.then_some(ManagedProvider::Other),
-        _ => Some(item.choice(&PROVIDERS)?),
+        _ => Some(item.choice(&MANAGED_PROVIDERS_BY_NAME)?),
     };
     Some(ManagedControlPlaneSetting { provider, place: item.place() })
 }
@@ -45,18 +45,20 @@ impl ControlPlaneHosting {
         let asked = managed_setting.and_then(|managed_setting| managed_setting.provider);
         let own = ManagedProvider::of_strategy(strategy.name()).filter(|_| strategy.entry.hides_etcd);
         let plane = match (own, asked) {
-            (Some(own), _) => ControlPlaneHosting::InStrategy(own),
+            (Some(own), _) => ControlPlaneHosting::UpgradedByStrategy(own),
             (None, None | Some(ManagedProvider::Other)) if strategy.entry.hides_etcd => {
-                ControlPlaneHosting::InStrategy(ManagedProvider::Other)
+                ControlPlaneHosting::UpgradedByStrategy(ManagedProvider::Other)
             }
-            (None, Some(provider)) => ControlPlaneHosting::BeforeStrategy(provider),
+            (None, Some(provider)) => ControlPlaneHosting::UpgradedBeforeStrategy(provider),
             (None, None) => ControlPlaneHosting::SelfHosted,
         };
         if let Some(managed_setting) =
             managed_setting.filter(|_| asked != plane.provider() && asked != Some(ManagedProvider::Other))
         {
             let name = strategy.name();
-            let message = format!("`{KEY}` is ignored: strategy `{name}` brings its own managed control plane");
+            let message = format!(
+                "`{MANAGED_CONTROL_PLANE_KEY}` is ignored: strategy `{name}` brings its own managed control plane"
+            );
             problems.report(Problem::warning(code::VALUE, message, managed_setting.place));
         }
         plane
@@ -65,7 +67,8 @@ impl ControlPlaneHosting {
     pub(crate) const fn provider(self) -> Option<ManagedProvider> {
         match self {
             ControlPlaneHosting::SelfHosted => None,
-            ControlPlaneHosting::InStrategy(provider) | ControlPlaneHosting::BeforeStrategy(provider) => Some(provider),
+            ControlPlaneHosting::UpgradedByStrategy(provider)
+            | ControlPlaneHosting::UpgradedBeforeStrategy(provider) => Some(provider),
         }
     }
 
@@ -101,7 +104,7 @@ fn stage_changes_nodes(stage: &Stage) -> bool {
 
 pub(crate) fn managed_key_json_schema() -> Json {
     json!({
-        "anyOf": [{ "type": "boolean" }, { "enum": PROVIDERS.map(|(name, _)| name) }],
+        "anyOf": [{ "type": "boolean" }, { "enum": MANAGED_PROVIDERS_BY_NAME.map(|(name, _)| name) }],
         "description": "Whether a provider runs the control plane and upgrades it before the strategy upgrades the \
             workers. A provider's name also selects its cloud defaults and its version skew limit. EKS, GKE, AKS, \
             Karpenter and Gardener strategies always have a managed control plane.",

@@ -3,8 +3,8 @@
 pub(super) mod balancer_records;
 pub(super) mod cloud;
 pub(super) mod cluster;
+pub(super) mod control_plane_records;
 pub(super) mod layout;
 pub(super) mod managed;
-pub(super) mod plane_records;
 pub(super) mod pool;
 pub(super) mod pool_records;

@@ -2,7 +2,7 @@
 
 use super::cloud::Cloud;
 use super::layout::ParsedNodeGroup;
-use super::pool_records::{MACHINES, NODE_GROUPS, POOL};
+use super::pool_records::{INSTANCE_PRESETS, NODE_GROUP_PRESETS, NODE_POOL_TABLE};
 use crate::base::{Id, Span};
 use crate::config::{Diagnostics, Item, Place, Problem, code};
 use crate::scenario::context::{ReadContext, toml_string_literal};
@@ -16,20 +16,20 @@ use crate::world::spec::{HealthCheckKind, MachineSpec, NodeGroupSpec, PoolSpec, 
 pub(crate) struct ParsedPool {
     pub(crate) spec: PoolSpec,
     /// The location of the `count` key, or of the table if the key is not set.
-    pub(crate) count: Place,
+    pub(crate) count_location: Place,
     pub(crate) nodes: ParsedNodeGroup,
     pub(crate) strategy: Option<ParsedPoolStrategy>,
     price: Option<f64>,
-    rebalance_drain: Span,
+    rebalance_drain_timeout: Span,
 }
 
 /// The key of a node's hourly price.
-pub(crate) const PRICE_KEY: &str = "price_per_hour";
+pub(crate) const PRICE_PER_HOUR_KEY: &str = "price_per_hour";
 /// Upper limit of a price, high enough for any currency.
-pub(crate) const PRICE_MAX: f64 = 1e9;
+pub(crate) const MAX_NODE_PRICE_PER_HOUR: f64 = 1e9;
 
 /// Names that a pool cannot have, because they refer to control-plane nodes or to the whole cluster.
-const RESERVED_NAMES: [&str; 3] = ["master", "masters", "cluster"];
+const RESERVED_NODE_POOL_NAMES: [&str; 3] = ["master", "masters", "cluster"];
 
 /// Reads all `[[node_pool]]` tables.
 pub(crate) fn read_node_pools(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<ParsedPool> {
@@ -38,34 +38,34 @@ pub(crate) fn read_node_pools(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec
     for mut reader in item.tables() {
         let name_item = reader.required("name");
         let name = name_item.name().unwrap_or_default().to_owned();
-        let fields = TableValues::read(&POOL, &mut reader);
+        let fields = TableValues::read(&NODE_POOL_TABLE, &mut reader);
         let nodes = ParsedNodeGroup::read(&mut reader);
-        let machines =
-            MACHINES.read_with_default(&reader.optional("machine"), ctx.cloud.map(Cloud::default_instance_preset));
+        let machines = INSTANCE_PRESETS
+            .read_with_default(&reader.optional("machine"), ctx.cloud.map(Cloud::default_instance_preset));
         ctx.record_default_preset("instances", &machines);
-        let groups =
-            NODE_GROUPS.read_with_default(&reader.optional("group"), ctx.cloud.map(Cloud::default_node_group_preset));
+        let groups = NODE_GROUP_PRESETS
+            .read_with_default(&reader.optional("group"), ctx.cloud.map(Cloud::default_node_group_preset));
         ctx.record_default_preset("node groups", &groups);
         let (place, strategy) = (reader.place(), reader.optional("strategy"));
-        let price = reader.optional(PRICE_KEY);
+        let price = reader.optional(PRICE_PER_HOUR_KEY);
         reader.finish();
         if let Some(first) = pools.iter().position(|pool| !name.is_empty() && pool.spec.name == name) {
             let problem =
                 Problem::error(code::DUPLICATE, format!("duplicate node pool name `{name}`"), name_item.place());
             ctx.problems.report(problem.label(places[first], "first defined here"));
         }
-        if RESERVED_NAMES.contains(&name.as_str()) {
+        if RESERVED_NODE_POOL_NAMES.contains(&name.as_str()) {
             let message =
                 format!("a node pool cannot be named `{name}`: `master`, `masters` and `cluster` are reserved names");
             ctx.problems.report(Problem::error(code::VALUE, message, name_item.place()));
         }
-        ctx.page.write_table_header("[[node_pool]]");
-        ctx.page.write_line(&format!("name = {}", toml_string_literal(&name)));
-        ctx.page.write_lines(&fields.to_toml_lines());
-        ctx.page.write_key_if_set(PRICE_KEY, &price);
-        ctx.page.write_lines(&nodes.lines);
-        ctx.page.write_table("[node_pool.machine]", &machines.to_toml_lines());
-        ctx.page.write_table("[node_pool.group]", &groups.to_toml_lines());
+        ctx.resolved_toml.write_table_header("[[node_pool]]");
+        ctx.resolved_toml.write_line(&format!("name = {}", toml_string_literal(&name)));
+        ctx.resolved_toml.write_lines(&fields.to_toml_lines());
+        ctx.resolved_toml.write_key_if_set(PRICE_PER_HOUR_KEY, &price);
+        ctx.resolved_toml.write_lines(&nodes.toml_lines);
+        ctx.resolved_toml.write_table("[node_pool.machine]", &machines.to_toml_lines());
+        ctx.resolved_toml.write_table("[node_pool.group]", &groups.to_toml_lines());
         let strategy = pool_strategy::read_pool_strategy(ctx, &strategy, fields.values.flag("upgrade"));
         let size = read_autoscaling_range(ctx, &fields, place);
         places.push(name_item.place());
@@ -76,9 +76,9 @@ pub(crate) fn read_node_pools(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec
             spec,
             nodes,
             strategy,
-            count,
-            rebalance_drain,
-            price: price.f64_in_range(0.0..=PRICE_MAX),
+            count_location: count,
+            rebalance_drain_timeout: rebalance_drain,
+            price: price.f64_in_range(0.0..=MAX_NODE_PRICE_PER_HOUR),
         });
     }
     pools
@@ -87,7 +87,9 @@ pub(crate) fn read_node_pools(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec
 /// Builds the simulated controller that removes the nodes that a node group's zone rebalancing selects.
 pub(crate) fn build_zone_rebalancer(pools: &[ParsedPool]) -> ZoneRebalancer {
     let rebalanced = pools.iter().enumerate().filter(|(_, pool)| pool.spec.group.rebalance);
-    ZoneRebalancer::new(rebalanced.map(|(index, pool)| (PoolId::from_index(index), pool.rebalance_drain)).collect())
+    ZoneRebalancer::new(
+        rebalanced.map(|(index, pool)| (PoolId::from_index(index), pool.rebalance_drain_timeout)).collect(),
+    )
 }
 
 /// The pools that have a price, each with that price. Warns if only some of the upgraded pools have a price.
@@ -95,9 +97,10 @@ pub(crate) fn collect_pool_prices(pools: &[ParsedPool], problems: &Diagnostics) 
     let priced = |(index, pool): (usize, &ParsedPool)| Some((PoolId::from_index(index), pool.price?));
     let prices: Vec<(PoolId, f64)> = pools.iter().enumerate().filter_map(priced).collect();
     for pool in pools.iter().filter(|pool| !prices.is_empty() && pool.spec.upgrade && pool.price.is_none()) {
-        let message = format!("node pool `{}` has no `{PRICE_KEY}`, so the cost omits its extra nodes", pool.spec.name);
-        let help = format!("set `{PRICE_KEY}` in every node pool that is upgraded");
-        problems.report(Problem::warning(code::VALUE, message, pool.count).help(help));
+        let message =
+            format!("node pool `{}` has no `{PRICE_PER_HOUR_KEY}`, so the cost omits its extra nodes", pool.spec.name);
+        let help = format!("set `{PRICE_PER_HOUR_KEY}` in every node pool that is upgraded");
+        problems.report(Problem::warning(code::VALUE, message, pool.count_location).help(help));
     }
     prices
 }

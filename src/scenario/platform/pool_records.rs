@@ -2,19 +2,25 @@
 
 use crate::config::{Kind, Resource, Setting};
 use crate::scenario::settings::record::{
-    NODE_WARN_BELOW, bool_setting, count_setting, dist_setting, estimate, period_setting, resource_setting, setting,
-    settings_table_entry, span_setting,
+    NODE_CAPACITY_MISSING_UNIT_THRESHOLD, bool_setting, count_setting, distribution_setting, duration_setting,
+    estimate, nonzero_duration_setting, resource_setting, settings_table_entry, unitless_setting,
 };
 use crate::scenario::settings::section::{OptionalSetting, PresetCatalog, TableDefinition};
 
-const NODE_TYPE: &str = "kops upup/pkg/fi/cloudup/populateinstancegroup_spec.go: t2.medium, two cores and 4 GiB";
+const KOPS_DEFAULT_INSTANCE_TYPE_SOURCE: &str =
+    "kops upup/pkg/fi/cloudup/populateinstancegroup_spec.go: t2.medium, two cores and 4 GiB";
 
 /// The basic settings of `[[node_pool]]`, without its name and nested tables.
-pub(crate) static POOL: TableDefinition = TableDefinition {
-    entry: &settings_table_entry("node-pool", "A pool of identical worker nodes.", &POOL_SETTINGS, &[NODE_TYPE]),
-    optionals: &[&MIN_SIZE, &MAX_SIZE],
+pub(crate) static NODE_POOL_TABLE: TableDefinition = TableDefinition {
+    entry: &settings_table_entry(
+        "node-pool",
+        "A pool of identical worker nodes.",
+        &NODE_POOL_SETTINGS,
+        &[KOPS_DEFAULT_INSTANCE_TYPE_SOURCE],
+    ),
+    optionals: &[&OPTIONAL_POOL_MIN_SIZE, &OPTIONAL_POOL_MAX_SIZE],
 };
-static POOL_SETTINGS: [Setting; 8] = [
+static NODE_POOL_SETTINGS: [Setting; 8] = [
     count_setting(
         "count",
         "nodes",
@@ -34,16 +40,16 @@ static POOL_SETTINGS: [Setting; 8] = [
     resource_setting(
         "cpu",
         Resource::Cpu,
-        NODE_WARN_BELOW,
+        NODE_CAPACITY_MISSING_UNIT_THRESHOLD,
         1..=1_000_000,
         "2000",
         "Allocatable CPU of each node in the pool.",
-        NODE_TYPE,
+        KOPS_DEFAULT_INSTANCE_TYPE_SOURCE,
     ),
     resource_setting(
         "memory",
         Resource::Memory,
-        NODE_WARN_BELOW,
+        NODE_CAPACITY_MISSING_UNIT_THRESHOLD,
         1..=100_000_000,
         "3800",
         "Allocatable memory of each node in the pool.",
@@ -80,47 +86,58 @@ static POOL_SETTINGS: [Setting; 8] = [
 ];
 
 /// The instance presets for the `machine` key of the control plane and of node pools.
-pub(crate) static MACHINES: PresetCatalog = PresetCatalog {
-    about: "Start-up and shutdown behaviour of the instances (VMs) that the nodes run on.",
-    all: &[&EC2, &EC2_IMAGE, &GCE, &AZURE, &IN_PLACE],
+pub(crate) static INSTANCE_PRESETS: PresetCatalog = PresetCatalog {
+    description: "Start-up and shutdown behaviour of the instances (VMs) that the nodes run on.",
+    presets: &[
+        &EC2_PRESET_TABLE,
+        &EC2_PREBUILT_IMAGE_PRESET_TABLE,
+        &GCE_PRESET_TABLE,
+        &AZURE_VM_PRESET_TABLE,
+        &IN_PLACE_HOST_PRESET_TABLE,
+    ],
     source: "rollproof's choice: by default, instances behave like those of kOps on AWS, which download their binaries \
          at boot",
 };
 
 struct MachineDefaults {
     source: &'static str,
-    shutdown: &'static str,
-    launch: &'static str,
-    boot: &'static str,
-    join: &'static str,
-    volume_attach: &'static str,
+    shutdown_time: &'static str,
+    launch_delay: &'static str,
+    boot_time: &'static str,
+    join_time: &'static str,
+    volume_attach_time: &'static str,
 }
 
 const fn machine_settings(defaults: &MachineDefaults) -> [Setting; 6] {
     let source = defaults.source;
     [
-        dist_setting(
+        distribution_setting(
             "shutdown",
-            defaults.shutdown,
+            defaults.shutdown_time,
             "Time from the request to terminate an instance until it is powered off.",
             source,
         ),
-        dist_setting(
+        distribution_setting(
             "launch",
-            defaults.launch,
+            defaults.launch_delay,
             "Time from an instance's termination until its node group launches a replacement.",
             source,
         ),
-        dist_setting("boot", defaults.boot, "Time from an instance's launch until its kubelet is running.", source),
-        dist_setting(
+        distribution_setting(
+            "boot",
+            defaults.boot_time,
+            "Time from an instance's launch until its kubelet is running.",
+            source,
+        ),
+        distribution_setting(
             "join",
-            defaults.join,
+            defaults.join_time,
             "Time from the kubelet's start until the node is registered and Ready.",
             source,
         ),
-        dist_setting(
+        distribution_setting(
             "volume_attach",
-            defaults.volume_attach,
+            defaults.volume_attach_time,
             "Time from the launch of a control-plane instance until its etcd volume is attached.",
             source,
         ),
@@ -134,118 +151,118 @@ const fn machine_settings(defaults: &MachineDefaults) -> [Setting; 6] {
     ]
 }
 
-static EC2: TableDefinition = TableDefinition {
+static EC2_PRESET_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "ec2",
         "An EC2 instance that kOps runs in an Auto Scaling group and that downloads its binaries at boot.",
         &EC2_SETTINGS,
         &["kubernetes/kops issue 6349: control-plane nodes returned after 2 to 3 minutes", "kops nodeup"],
     ),
-    optionals: &[&SHUTDOWN_GRACE],
+    optionals: &[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD],
 };
 static EC2_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
     source: estimate!(
         "all start-up steps of a kOps node on EC2 add up to 2 to 3 minutes (kops issue 6349), of which boot is 20 to \
          60 s and nodeup 60 to 150 s"
     ),
-    shutdown: "{ uniform = [\"5s\", \"30s\"] }",
-    launch: "{ uniform = [\"10s\", \"40s\"] }",
-    boot: "{ lognormal = { median = \"110s\", p99 = \"3m20s\" } }",
-    join: "{ uniform = [\"5s\", \"40s\"] }",
-    volume_attach: "{ uniform = [\"15s\", \"60s\"] }",
+    shutdown_time: "{ uniform = [\"5s\", \"30s\"] }",
+    launch_delay: "{ uniform = [\"10s\", \"40s\"] }",
+    boot_time: "{ lognormal = { median = \"110s\", p99 = \"3m20s\" } }",
+    join_time: "{ uniform = [\"5s\", \"40s\"] }",
+    volume_attach_time: "{ uniform = [\"15s\", \"60s\"] }",
 });
 
-static EC2_IMAGE: TableDefinition = TableDefinition {
+static EC2_PREBUILT_IMAGE_PRESET_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "ec2-image",
         "An EC2 instance that boots from an image with all binaries preinstalled.",
-        &EC2_IMAGE_SETTINGS,
+        &EC2_PREBUILT_IMAGE_SETTINGS,
         &[EC2_BOOT_SOURCE],
     ),
-    optionals: &[&SHUTDOWN_GRACE],
+    optionals: &[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD],
 };
 const EC2_BOOT_SOURCE: &str = "awslabs/amazon-eks-ami issue 1099: nodes register 28 to 39 s after the launch request; \
      aws/karpenter-provider-aws issues 3102 and 6128: Ready after 70 to 100 s";
-static EC2_IMAGE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
+static EC2_PREBUILT_IMAGE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
     source: EC2_BOOT_SOURCE,
-    shutdown: "{ uniform = [\"5s\", \"30s\"] }",
-    launch: "{ uniform = [\"10s\", \"40s\"] }",
-    boot: "{ lognormal = { median = \"50s\", p99 = \"1m40s\" } }",
-    join: "{ uniform = [\"5s\", \"20s\"] }",
-    volume_attach: "{ uniform = [\"15s\", \"60s\"] }",
+    shutdown_time: "{ uniform = [\"5s\", \"30s\"] }",
+    launch_delay: "{ uniform = [\"10s\", \"40s\"] }",
+    boot_time: "{ lognormal = { median = \"50s\", p99 = \"1m40s\" } }",
+    join_time: "{ uniform = [\"5s\", \"20s\"] }",
+    volume_attach_time: "{ uniform = [\"15s\", \"60s\"] }",
 });
 
-static GCE: TableDefinition = TableDefinition {
+static GCE_PRESET_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "gce",
         "A Compute Engine instance, as provisioned by GKE.",
         &GCE_SETTINGS,
         &[GCE_BOOT_SOURCE],
     ),
-    optionals: &[&SHUTDOWN_GRACE],
+    optionals: &[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD],
 };
 const GCE_BOOT_SOURCE: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: on GCE, usually 3 to 4 minutes from a \
     scale-up request until pods run";
 static GCE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
     source: GCE_BOOT_SOURCE,
-    shutdown: "{ uniform = [\"5s\", \"30s\"] }",
-    launch: "{ uniform = [\"10s\", \"40s\"] }",
-    boot: "{ lognormal = { median = \"2m15s\", p99 = \"4m\" } }",
-    join: "{ uniform = [\"10s\", \"40s\"] }",
-    volume_attach: "{ uniform = [\"15s\", \"60s\"] }",
+    shutdown_time: "{ uniform = [\"5s\", \"30s\"] }",
+    launch_delay: "{ uniform = [\"10s\", \"40s\"] }",
+    boot_time: "{ lognormal = { median = \"2m15s\", p99 = \"4m\" } }",
+    join_time: "{ uniform = [\"10s\", \"40s\"] }",
+    volume_attach_time: "{ uniform = [\"15s\", \"60s\"] }",
 });
 
-static AZURE: TableDefinition = TableDefinition {
+static AZURE_VM_PRESET_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "azure",
         "An instance in an Azure Virtual Machine Scale Set, as provisioned by AKS.",
-        &AZURE_SETTINGS,
+        &AZURE_VM_SETTINGS,
         &[AZURE_BOOT_SOURCE],
     ),
-    optionals: &[&SHUTDOWN_GRACE],
+    optionals: &[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD],
 };
 const AZURE_BOOT_SOURCE: &str = "Azure/AKS issue 1898: adding a node takes about 5 minutes; AKS documentation gives \
     the same time for pods that wait for a new node";
-static AZURE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
+static AZURE_VM_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
     source: AZURE_BOOT_SOURCE,
-    shutdown: "{ uniform = [\"5s\", \"30s\"] }",
-    launch: "{ uniform = [\"10s\", \"40s\"] }",
-    boot: "{ lognormal = { median = \"3m\", p99 = \"8m\" } }",
-    join: "{ uniform = [\"10s\", \"40s\"] }",
-    volume_attach: "{ uniform = [\"15s\", \"60s\"] }",
+    shutdown_time: "{ uniform = [\"5s\", \"30s\"] }",
+    launch_delay: "{ uniform = [\"10s\", \"40s\"] }",
+    boot_time: "{ lognormal = { median = \"3m\", p99 = \"8m\" } }",
+    join_time: "{ uniform = [\"10s\", \"40s\"] }",
+    volume_attach_time: "{ uniform = [\"15s\", \"60s\"] }",
 });
 
-static IN_PLACE: TableDefinition = TableDefinition {
+static IN_PLACE_HOST_PRESET_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "in-place",
         "A host that is not replaced: its Kubernetes processes are stopped and restarted in place.",
-        &IN_PLACE_SETTINGS,
+        &IN_PLACE_HOST_SETTINGS,
         &["rollproof's estimate of in-place restart times: based on Kubernetes 1.20.2 processes on a 2-core Linux \
              host"],
     ),
-    optionals: &[&SHUTDOWN_GRACE],
+    optionals: &[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD],
 };
-static IN_PLACE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
+static IN_PLACE_HOST_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
     source: "rollproof's estimate of in-place restart times: based on stopping Kubernetes 1.20.2 processes for 5 s on \
              a 2-core Linux host",
-    shutdown: "{ uniform = [\"200ms\", \"2s\"] }",
-    launch: "\"5s\"",
-    boot: "{ uniform = [\"1s\", \"3s\"] }",
-    join: "{ uniform = [\"10ms\", \"2s\"] }",
-    volume_attach: "\"0s\"",
+    shutdown_time: "{ uniform = [\"200ms\", \"2s\"] }",
+    launch_delay: "\"5s\"",
+    boot_time: "{ uniform = [\"1s\", \"3s\"] }",
+    join_time: "{ uniform = [\"10ms\", \"2s\"] }",
+    volume_attach_time: "\"0s\"",
 });
 
-static SHUTDOWN_GRACE: OptionalSetting = OptionalSetting {
+static OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD: OptionalSetting = OptionalSetting {
     entry: settings_table_entry(
         "shutdown-grace",
-        OptionalSetting::ABOUT,
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &SHUTDOWN_GRACE_SETTING,
         &["kubernetes pkg/kubelet/nodeshutdown"],
     ),
-    word: "by-tool",
-    absent: true,
+    disabling_keyword: "by-tool",
+    is_unset_by_default: true,
 };
-static SHUTDOWN_GRACE_SETTING: [Setting; 1] = [span_setting(
+static SHUTDOWN_GRACE_SETTING: [Setting; 1] = [duration_setting(
     "shutdown_grace",
     "\"20s\"",
     "How long a node delays its shutdown for pods to terminate (shutdownGracePeriod minus \
@@ -254,12 +271,17 @@ static SHUTDOWN_GRACE_SETTING: [Setting; 1] = [span_setting(
      (pkg/model/components/kubelet.go; not with the AWS VPC CNI)",
 )];
 
-static MIN_SIZE: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry("min-size", OptionalSetting::ABOUT, &MIN_SIZE_SETTING, &[AUTOSCALER_SOURCE]),
-    word: "none",
-    absent: true,
+static OPTIONAL_POOL_MIN_SIZE: OptionalSetting = OptionalSetting {
+    entry: settings_table_entry(
+        "min-size",
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &POOL_MIN_SIZE_SETTING,
+        &[AUTOSCALER_SOURCE],
+    ),
+    disabling_keyword: "none",
+    is_unset_by_default: true,
 };
-static MIN_SIZE_SETTING: [Setting; 1] = [count_setting(
+static POOL_MIN_SIZE_SETTING: [Setting; 1] = [count_setting(
     "min_size",
     "nodes",
     0..=100_000,
@@ -267,12 +289,17 @@ static MIN_SIZE_SETTING: [Setting; 1] = [count_setting(
     "Minimum number of nodes that the Cluster Autoscaler keeps in the pool. Requires `max_size`.",
     AUTOSCALER_SOURCE,
 )];
-static MAX_SIZE: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry("max-size", OptionalSetting::ABOUT, &MAX_SIZE_SETTING, &[AUTOSCALER_SOURCE]),
-    word: "none",
-    absent: true,
+static OPTIONAL_POOL_MAX_SIZE: OptionalSetting = OptionalSetting {
+    entry: settings_table_entry(
+        "max-size",
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &POOL_MAX_SIZE_SETTING,
+        &[AUTOSCALER_SOURCE],
+    ),
+    disabling_keyword: "none",
+    is_unset_by_default: true,
 };
-static MAX_SIZE_SETTING: [Setting; 1] = [count_setting(
+static POOL_MAX_SIZE_SETTING: [Setting; 1] = [count_setting(
     "max_size",
     "nodes",
     1..=100_000,
@@ -283,45 +310,50 @@ static MAX_SIZE_SETTING: [Setting; 1] = [count_setting(
 const AUTOSCALER_SOURCE: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: --nodes=min:max:group";
 
 /// The node group presets for the `group` key of the control plane and of node pools.
-pub(crate) static NODE_GROUPS: PresetCatalog = PresetCatalog {
-    about: "How the cloud's node group launches, health-checks and scales in its instances.",
-    all: &[&AUTO_SCALING_GROUP, &MANAGED_NODE_GROUP, &INSTANCE_GROUP, &SCALE_SET],
+pub(crate) static NODE_GROUP_PRESETS: PresetCatalog = PresetCatalog {
+    description: "How the cloud's node group launches, health-checks and scales in its instances.",
+    presets: &[
+        &AUTO_SCALING_GROUP_PRESET_TABLE,
+        &MANAGED_NODE_GROUP_PRESET_TABLE,
+        &GCE_INSTANCE_GROUP_PRESET_TABLE,
+        &AZURE_SCALE_SET_PRESET_TABLE,
+    ],
     source: "rollproof's choice: by default, a node group behaves like those of kOps on AWS",
 };
 
 struct NodeGroupDefaults {
-    fallback: (&'static str, &'static str),
-    retry: &'static str,
+    zone_fallback: (&'static str, &'static str),
+    launch_retry: &'static str,
     retry_source: &'static str,
-    scale_in: (&'static str, &'static str),
+    scale_in_policy: (&'static str, &'static str),
     health_source: &'static str,
-    rebalance: (&'static str, &'static str),
-    rebalance_drain: (&'static str, &'static str),
+    rebalances_zones: (&'static str, &'static str),
+    rebalance_drain_timeout: (&'static str, &'static str),
 }
 
 const fn node_group_settings(defaults: &NodeGroupDefaults) -> [Setting; 8] {
     [
         bool_setting(
             "zone_fallback",
-            defaults.fallback.0,
+            defaults.zone_fallback.0,
             "Whether an instance is launched in another zone when its own zone has no capacity. Never applies to \
              control-plane nodes, whose etcd volumes are zonal.",
-            defaults.fallback.1,
+            defaults.zone_fallback.1,
         ),
-        period_setting(
+        nonzero_duration_setting(
             "retry",
-            defaults.retry,
+            defaults.launch_retry,
             "Initial delay before the node group retries a failed instance launch. The delay doubles with each \
              attempt.",
             defaults.retry_source,
         ),
-        period_setting(
+        nonzero_duration_setting(
             "retry_longest",
             "\"5m\"",
             "Maximum delay between retries of a failed instance launch.",
             estimate!("node groups retry a failed launch every few minutes, indefinitely"),
         ),
-        setting(
+        unitless_setting(
             "health_check",
             Kind::Choice(&["none", "boot"]),
             "\"none\"",
@@ -329,41 +361,41 @@ const fn node_group_settings(defaults: &NodeGroupDefaults) -> [Setting; 8] {
              after a launch, restart or power loss is terminated and replaced. Kubelet health is not checked.",
             defaults.health_source,
         ),
-        period_setting(
+        nonzero_duration_setting(
             "health_grace",
             "\"5m\"",
             "Time after an instance's launch, restart or power loss before the node group checks its health.",
             "Amazon EC2 Auto Scaling, health check grace period: 300 s in the console",
         ),
-        setting(
+        unitless_setting(
             "scale_in",
             Kind::Choice(&["oldest-template", "oldest", "newest"]),
-            defaults.scale_in.0,
+            defaults.scale_in_policy.0,
             "Which instance the node group terminates when it scales in: the one with the oldest launch template, \
              the oldest or the newest, from the zone with the most instances.",
-            defaults.scale_in.1,
+            defaults.scale_in_policy.1,
         ),
         bool_setting(
             "rebalance",
-            defaults.rebalance.0,
+            defaults.rebalances_zones.0,
             "Whether the node group rebalances zones. If one zone has two instances fewer than another, the group \
              launches one there and removes one from the largest zone.",
-            defaults.rebalance.1,
+            defaults.rebalances_zones.1,
         ),
-        span_setting(
+        duration_setting(
             "rebalance_drain",
-            defaults.rebalance_drain.0,
+            defaults.rebalance_drain_timeout.0,
             "Maximum time to drain a node that zone rebalancing removes. The node is then terminated even if \
              PodDisruptionBudgets still block evictions. 0s terminates it without a drain.",
-            defaults.rebalance_drain.1,
+            defaults.rebalance_drain_timeout.1,
         ),
     ]
 }
 
-const HEALTH_CHECKS_OFF: &str = "rollproof's choice: instance health checks are off, so that automatic replacement \
+const HEALTH_CHECKS_OFF_SOURCE: &str = "rollproof's choice: instance health checks are off, so that automatic replacement \
                    does not shorten injected faults; real Auto Scaling groups enable them";
 
-static AUTO_SCALING_GROUP: TableDefinition = TableDefinition {
+static AUTO_SCALING_GROUP_PRESET_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "auto-scaling-group",
         "An AWS Auto Scaling group. It uses other zones when one has no capacity, and first terminates instances \
@@ -374,91 +406,99 @@ static AUTO_SCALING_GROUP: TableDefinition = TableDefinition {
             "Amazon EC2 Auto Scaling, Control which instances terminate during scale in",
         ],
     ),
-    optionals: &[&ZONE_CAPACITY],
+    optionals: &[&OPTIONAL_ZONE_INSTANCE_CAPACITY],
 };
-static AUTO_SCALING_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&AUTO_SCALING);
+static AUTO_SCALING_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&AUTO_SCALING_GROUP_DEFAULTS);
 static MANAGED_NODE_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDefaults {
-    rebalance: ("true", REBALANCE_SOURCE),
-    rebalance_drain: ("\"15m\"", "EKS user guide, \"Simplify node lifecycle with managed node groups\": AZRebalance"),
-    ..AUTO_SCALING
+    rebalances_zones: ("true", REBALANCE_SOURCE),
+    rebalance_drain_timeout: (
+        "\"15m\"",
+        "EKS user guide, \"Simplify node lifecycle with managed node groups\": AZRebalance",
+    ),
+    ..AUTO_SCALING_GROUP_DEFAULTS
 });
-const AUTO_SCALING: NodeGroupDefaults = NodeGroupDefaults {
-    fallback: (
+const AUTO_SCALING_GROUP_DEFAULTS: NodeGroupDefaults = NodeGroupDefaults {
+    zone_fallback: (
         "true",
         "Amazon EC2 Auto Scaling, Availability Zone distribution: a failed launch is retried in another zone",
     ),
-    retry: "\"30s\"",
+    launch_retry: "\"30s\"",
     retry_source: estimate!("Auto Scaling activity histories show failed launches from about 30 s to minutes apart"),
-    scale_in: ("\"oldest-template\"", "Amazon EC2 Auto Scaling, default termination policy"),
-    health_source: HEALTH_CHECKS_OFF,
-    rebalance: (
+    scale_in_policy: ("\"oldest-template\"", "Amazon EC2 Auto Scaling, default termination policy"),
+    health_source: HEALTH_CHECKS_OFF_SOURCE,
+    rebalances_zones: (
         "false",
         "rollproof's choice: zone rebalancing is off, because this preset also models other tools' node groups; real \
          Auto Scaling groups rebalance zones",
     ),
-    rebalance_drain: NO_DRAIN,
+    rebalance_drain_timeout: NO_DRAIN_DEFAULT_AND_SOURCE,
 };
-const NO_DRAIN: (&str, &str) =
+const NO_DRAIN_DEFAULT_AND_SOURCE: (&str, &str) =
     ("\"0s\"", "rollproof's choice: a cloud's node group does not drain nodes unless a lifecycle hook is installed");
 
-static MANAGED_NODE_GROUP: TableDefinition = TableDefinition {
+static MANAGED_NODE_GROUP_PRESET_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "managed-node-group",
         "The Auto Scaling group of an EKS managed node group, in which zone rebalancing cannot be disabled.",
         &MANAGED_NODE_GROUP_SETTINGS,
         &["Amazon EC2 Auto Scaling, Availability Zone distribution", REBALANCE_SOURCE],
     ),
-    optionals: &[&ZONE_CAPACITY],
+    optionals: &[&OPTIONAL_ZONE_INSTANCE_CAPACITY],
 };
 const REBALANCE_SOURCE: &str = "aws/containers-roadmap issue 1453";
 
-static INSTANCE_GROUP: TableDefinition = TableDefinition {
+static GCE_INSTANCE_GROUP_PRESET_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "instance-group",
         "A Compute Engine managed instance group. GKE creates one per zone.",
         &INSTANCE_GROUP_SETTINGS,
         &["Compute Engine, Working with managed instances", "GKE, Regional clusters: one instance group per zone"],
     ),
-    optionals: &[&ZONE_CAPACITY],
+    optionals: &[&OPTIONAL_ZONE_INSTANCE_CAPACITY],
 };
 static INSTANCE_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDefaults {
-    fallback: ("false", "GKE: each instance group launches instances only in its own zone"),
-    retry: "\"15s\"",
+    zone_fallback: ("false", "GKE: each instance group launches instances only in its own zone"),
+    launch_retry: "\"15s\"",
     retry_source: estimate!(
         "managed instance groups retry a failed launch with exponential backoff, starting with short delays"
     ),
-    scale_in: (
+    scale_in_policy: (
         "\"newest\"",
         estimate!("the scale-in order of managed instance groups is not documented; GKE selects the instance itself"),
     ),
     health_source: "Compute Engine, autohealing: off unless a health check is configured; GKE repairs nodes itself",
-    rebalance: ("false", "GKE, Regional clusters: each zone has its own instance group"),
-    rebalance_drain: NO_DRAIN,
+    rebalances_zones: ("false", "GKE, Regional clusters: each zone has its own instance group"),
+    rebalance_drain_timeout: NO_DRAIN_DEFAULT_AND_SOURCE,
 });
 
-static SCALE_SET: TableDefinition = TableDefinition {
+static AZURE_SCALE_SET_PRESET_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "scale-set",
         "An Azure Virtual Machine Scale Set that spans a fixed set of zones.",
         &SCALE_SET_SETTINGS,
         &["Azure, Custom scale-in policies of scale sets", "AKS troubleshooting, ZonalAllocationFailed"],
     ),
-    optionals: &[&ZONE_CAPACITY],
+    optionals: &[&OPTIONAL_ZONE_INSTANCE_CAPACITY],
 };
 static SCALE_SET_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDefaults {
-    fallback: ("false", "AKS troubleshooting, ZonalAllocationFailed and AllocationFailed: the request fails"),
-    retry: "\"60s\"",
+    zone_fallback: ("false", "AKS troubleshooting, ZonalAllocationFailed and AllocationFailed: the request fails"),
+    launch_retry: "\"60s\"",
     retry_source: estimate!("a scale set fails the launch request, and AKS retries it"),
-    scale_in: ("\"newest\"", "Azure, scale-in policy Default: balance the zones, then the highest instance id"),
+    scale_in_policy: ("\"newest\"", "Azure, scale-in policy Default: balance the zones, then the highest instance id"),
     health_source: "Azure, automatic instance repairs: off by default",
-    rebalance: ("false", "Azure, scale sets over zones: automatic zone balance is off by default"),
-    rebalance_drain: NO_DRAIN,
+    rebalances_zones: ("false", "Azure, scale sets over zones: automatic zone balance is off by default"),
+    rebalance_drain_timeout: NO_DRAIN_DEFAULT_AND_SOURCE,
 });
 
-static ZONE_CAPACITY: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry("zone-capacity", OptionalSetting::ABOUT, &ZONE_CAPACITY_SETTING, &["rollproof"]),
-    word: "unlimited",
-    absent: true,
+static OPTIONAL_ZONE_INSTANCE_CAPACITY: OptionalSetting = OptionalSetting {
+    entry: settings_table_entry(
+        "zone-capacity",
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &ZONE_CAPACITY_SETTING,
+        &["rollproof"],
+    ),
+    disabling_keyword: "unlimited",
+    is_unset_by_default: true,
 };
 static ZONE_CAPACITY_SETTING: [Setting; 1] = [count_setting(
     "zone_capacity",
@@ -470,26 +510,26 @@ static ZONE_CAPACITY_SETTING: [Setting; 1] = [count_setting(
 )];
 
 /// The settings of `[cluster.cloud]`.
-pub(crate) static CLOUD: TableDefinition = TableDefinition {
+pub(crate) static CLOUD_SETTINGS_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "cloud",
         "The cloud account that the cluster's instances run in.",
         &[],
         &["AWS Service Quotas; Compute Engine quotas"],
     ),
-    optionals: &[&QUOTA],
+    optionals: &[&OPTIONAL_INSTANCE_QUOTA],
 };
-static QUOTA: OptionalSetting = OptionalSetting {
+static OPTIONAL_INSTANCE_QUOTA: OptionalSetting = OptionalSetting {
     entry: settings_table_entry(
         "quota",
-        OptionalSetting::ABOUT,
-        &QUOTA_SETTING,
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &INSTANCE_QUOTA_SETTING,
         &["AWS Service Quotas; Compute Engine quotas"],
     ),
-    word: "unlimited",
-    absent: true,
+    disabling_keyword: "unlimited",
+    is_unset_by_default: true,
 };
-static QUOTA_SETTING: [Setting; 1] = [count_setting(
+static INSTANCE_QUOTA_SETTING: [Setting; 1] = [count_setting(
     "quota",
     "instances",
     1..=200_000,

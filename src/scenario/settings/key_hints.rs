@@ -6,7 +6,7 @@ use crate::config::{Problem, code};
 type KubernetesKeyHints = &'static [(&'static str, &'static str)];
 
 /// Hints for unknown keys in `[cluster]`.
-const CLUSTER_HINTS: KubernetesKeyHints = &[
+const CLUSTER_KEY_HINTS: KubernetesKeyHints = &[
     ("masters", "control_plane = { replicas = 3 }"),
     ("replicas", "control_plane = { replicas = 3 }"),
     ("controlPlaneReplicas", "control_plane = { replicas = 3 }"),
@@ -14,11 +14,11 @@ const CLUSTER_HINTS: KubernetesKeyHints = &[
 ];
 
 /// Hints for unknown keys in `[[node_pool]]`.
-const POOL_HINTS: KubernetesKeyHints =
+const NODE_POOL_KEY_HINTS: KubernetesKeyHints =
     &[("replicas", "count = 3"), ("size", "count = 3"), ("nodeCount", "count = 3"), ("desiredCapacity", "count = 3")];
 
 /// Hints for unknown keys in `[app.NAME]`.
-const APP_HINTS: KubernetesKeyHints = &[
+const WORKLOAD_KEY_HINTS: KubernetesKeyHints = &[
     ("terminationGracePeriodSeconds", "grace = \"30s\""),
     ("preStop", "pre_stop = \"10s\""),
     ("lifecycle", "pre_stop = \"10s\""),
@@ -45,7 +45,7 @@ const APP_HINTS: KubernetesKeyHints = &[
 ];
 
 /// Hints for unknown keys in a workload's readiness, liveness or startup probe.
-const PROBE_HINTS: KubernetesKeyHints = &[
+const PROBE_KEY_HINTS: KubernetesKeyHints = &[
     ("periodSeconds", "period = \"10s\""),
     ("timeoutSeconds", "timeout = \"1s\""),
     ("initialDelaySeconds", "initial_delay = \"5s\""),
@@ -57,16 +57,16 @@ const PROBE_HINTS: KubernetesKeyHints = &[
 fn hints_for_table(table_path: &str) -> KubernetesKeyHints {
     let (section, rest) = table_path.split_once(['.', '[']).unwrap_or((table_path, ""));
     match (section, rest.split('.').nth(1)) {
-        ("cluster", _) if rest.is_empty() => CLUSTER_HINTS,
-        ("node_pool", None) => POOL_HINTS,
-        ("app", None) => APP_HINTS,
-        ("app", Some("readiness" | "liveness" | "startup")) => PROBE_HINTS,
+        ("cluster", _) if rest.is_empty() => CLUSTER_KEY_HINTS,
+        ("node_pool", None) => NODE_POOL_KEY_HINTS,
+        ("app", None) => WORKLOAD_KEY_HINTS,
+        ("app", Some("readiness" | "liveness" | "startup")) => PROBE_KEY_HINTS,
         _ => &[],
     }
 }
 
 /// Whether two keys are equal, ignoring case, hyphens and underscores.
-fn keys_match_ignoring_style(one: &str, other: &str) -> bool {
+fn keys_equal_ignoring_case_and_separators(one: &str, other: &str) -> bool {
     let letters = |key: &str| key.replace(['_', '-'], "").to_ascii_lowercase();
     letters(one) == letters(other)
 }
@@ -78,7 +78,9 @@ pub(crate) fn add_kubernetes_key_hint(problem: &mut Problem) {
     }
     let mut quoted = problem.message.split('`').skip(1).step_by(2);
     let (key, place) = (quoted.next().unwrap_or_default(), quoted.next().unwrap_or_default());
-    if let Some((_, here)) = hints_for_table(place).iter().find(|(theirs, _)| keys_match_ignoring_style(theirs, key)) {
+    if let Some((_, here)) =
+        hints_for_table(place).iter().find(|(theirs, _)| keys_equal_ignoring_case_and_separators(theirs, key))
+    {
         problem.help = Some(format!("instead of `{key}`, write {here}"));
     }
 }
@@ -105,9 +107,12 @@ mod tests {
 
     #[test]
     fn each_kubernetes_field_name_is_rejected_with_a_valid_replacement() {
-        for (place, known) in
-            [("cluster", CLUSTER_HINTS), ("pool", POOL_HINTS), ("app", APP_HINTS), ("probe", PROBE_HINTS)]
-        {
+        for (place, known) in [
+            ("cluster", CLUSTER_KEY_HINTS),
+            ("pool", NODE_POOL_KEY_HINTS),
+            ("app", WORKLOAD_KEY_HINTS),
+            ("probe", PROBE_KEY_HINTS),
+        ] {
             for (theirs, here) in known {
                 let refused = parse("plan.toml", &scenario_text_with_line(place, &format!("{theirs} = 1")), &[], None);
                 let told = refused.map(|_| ()).expect_err(theirs).to_string();

@@ -1,4 +1,4 @@
-//! What the parsers of all tables share: setting definitions, presets, key hints and the resolved TOML.
+//! Helpers shared by the parsers of all scenario tables: setting definitions, presets, key hints and the resolved TOML.
 
 pub(super) mod key_hints;
 pub(super) mod presets;

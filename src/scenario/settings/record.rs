@@ -15,7 +15,7 @@ macro_rules! estimate {
 pub(in crate::scenario) use estimate;
 
 /// Defines a setting of any type, without a unit.
-pub(crate) const fn setting(
+pub(crate) const fn unitless_setting(
     key: &'static str,
     kind: Kind,
     default: &'static str,
@@ -26,33 +26,33 @@ pub(crate) const fn setting(
 }
 
 /// Defines a setting whose value is a probability distribution of durations.
-pub(crate) const fn dist_setting(
+pub(crate) const fn distribution_setting(
     key: &'static str,
     default: &'static str,
     about: &'static str,
     source: &'static str,
 ) -> Setting {
-    setting(key, Kind::Dist, default, about, source)
+    unitless_setting(key, Kind::Dist, default, about, source)
 }
 
 /// Defines a duration setting that may be zero.
-pub(crate) const fn span_setting(
+pub(crate) const fn duration_setting(
     key: &'static str,
     default: &'static str,
     about: &'static str,
     source: &'static str,
 ) -> Setting {
-    setting(key, Kind::Duration { min: Span::ZERO, max: LONGEST }, default, about, source)
+    unitless_setting(key, Kind::Duration { min: Span::ZERO, max: LONGEST }, default, about, source)
 }
 
 /// Defines a duration setting of at least one millisecond, for periods and timeouts.
-pub(crate) const fn period_setting(
+pub(crate) const fn nonzero_duration_setting(
     key: &'static str,
     default: &'static str,
     about: &'static str,
     source: &'static str,
 ) -> Setting {
-    setting(key, Kind::Duration { min: Span::millis(1), max: LONGEST }, default, about, source)
+    unitless_setting(key, Kind::Duration { min: Span::millis(1), max: LONGEST }, default, about, source)
 }
 
 /// Defines a boolean setting.
@@ -62,7 +62,7 @@ pub(crate) const fn bool_setting(
     about: &'static str,
     source: &'static str,
 ) -> Setting {
-    setting(key, Kind::Bool, default, about, source)
+    unitless_setting(key, Kind::Bool, default, about, source)
 }
 
 /// Defines an integer setting with a unit and an inclusive range.
@@ -74,14 +74,17 @@ pub(crate) const fn count_setting(
     about: &'static str,
     source: &'static str,
 ) -> Setting {
-    Setting { unit, ..setting(key, Kind::Count { min: *range.start(), max: *range.end() }, default, about, source) }
+    Setting {
+        unit,
+        ..unitless_setting(key, Kind::Count { min: *range.start(), max: *range.end() }, default, about, source)
+    }
 }
 
 /// A unitless pod request below this many millicores or MiB gets a warning, because it probably means cores or GiB.
-pub(crate) const POD_WARN_BELOW: u64 = 10;
+pub(crate) const POD_REQUEST_MISSING_UNIT_THRESHOLD: u64 = 10;
 
 /// A unitless node capacity below this many millicores or MiB gets a warning, because it probably means cores or GiB.
-pub(crate) const NODE_WARN_BELOW: u64 = 100;
+pub(crate) const NODE_CAPACITY_MISSING_UNIT_THRESHOLD: u64 = 100;
 
 /// Defines a CPU or memory setting. A number without a unit that is below `warn_below` gets a warning.
 pub(crate) const fn resource_setting(
@@ -94,7 +97,7 @@ pub(crate) const fn resource_setting(
     source: &'static str,
 ) -> Setting {
     let kind = Kind::Resource { of: resource, min: *range.start(), max: *range.end(), rare: warn_below };
-    Setting { unit: resource.unit(), ..setting(key, kind, default, about, source) }
+    Setting { unit: resource.unit(), ..unitless_setting(key, kind, default, about, source) }
 }
 
 /// Defines a plain scenario table, as opposed to a catalogue entry such as a strategy or fault.

@@ -19,14 +19,15 @@ pub(crate) struct OptionalSetting {
     /// The setting's definition, wrapped in an `Entry` that has no other settings.
     pub(crate) entry: Entry,
     /// The keyword that means "no value", such as `none` or `never`.
-    pub(crate) word: &'static str,
+    pub(crate) disabling_keyword: &'static str,
     /// Whether an omitted key means "no value" instead of the setting's default.
-    pub(crate) absent: bool,
+    pub(crate) is_unset_by_default: bool,
 }
 
 impl OptionalSetting {
     /// Placeholder for the description of `entry`. Users see the description of the setting inside it instead.
-    pub(crate) const ABOUT: &str = "A table of the scenario file that holds a single optional setting.";
+    pub(crate) const PLACEHOLDER_DESCRIPTION: &str =
+        "A table of the scenario file that holds a single optional setting.";
 
     /// The setting's key in the scenario table.
     pub(crate) fn key(&self) -> &'static str {
@@ -40,34 +41,43 @@ impl OptionalSetting {
     /// Reads the setting. The result has no value if the keyword is given or is the default.
     pub(crate) fn read(&'static self, reader: &mut Reader<'_>) -> OptionalSettingValue {
         let item = reader.optional(self.key());
-        if !item.is_given() && self.absent {
-            return OptionalSettingValue { optional: self, values: None, given: None };
+        if !item.is_given() && self.is_unset_by_default {
+            return OptionalSettingValue { definition: self, values: None, location: None };
         }
-        if item.is_string() && item.string() == Some(self.word) {
-            return OptionalSettingValue { optional: self, values: None, given: Some(item.place()) };
+        if item.is_string() && item.string() == Some(self.disabling_keyword) {
+            return OptionalSettingValue { definition: self, values: None, location: Some(item.place()) };
         }
         let given = item.is_given().then(|| item.place());
-        OptionalSettingValue { optional: self, values: Some(crate::config::read(&self.entry, reader)), given }
+        OptionalSettingValue {
+            definition: self,
+            values: Some(crate::config::read(&self.entry, reader)),
+            location: given,
+        }
     }
 }
 
 /// The parsed value of an optional setting.
 #[derive(Clone, Debug)]
 pub(crate) struct OptionalSettingValue {
-    optional: &'static OptionalSetting,
+    definition: &'static OptionalSetting,
     /// `None` if the setting is turned off by its keyword, explicitly or by default.
     pub(crate) values: Option<Values>,
-    given: Option<Place>,
+    location: Option<Place>,
 }
 
 impl OptionalSettingValue {
     /// Formats the setting as a line of TOML, with its source if it is a default.
     pub(crate) fn to_toml_line(&self) -> String {
-        match (&self.values, self.given) {
+        match (&self.values, self.location) {
             (Some(values), _) => resolved(values).concat(),
-            (None, Some(_)) => format!("{} = \"{}\"", self.optional.key(), self.optional.word),
+            (None, Some(_)) => format!("{} = \"{}\"", self.definition.key(), self.definition.disabling_keyword),
             (None, None) => {
-                format!("{} = \"{}\"  # default: {}", self.optional.key(), self.optional.word, self.optional.source())
+                format!(
+                    "{} = \"{}\"  # default: {}",
+                    self.definition.key(),
+                    self.definition.disabling_keyword,
+                    self.definition.source()
+                )
             }
         }
     }
@@ -118,15 +128,15 @@ impl TableValues {
 
     /// The value of the optional setting `key`, or `None` if it is turned off.
     pub(crate) fn optional_setting_values(&self, key: &str) -> Option<&Values> {
-        let field = self.optionals.iter().find(|field| field.optional.key() == key);
+        let field = self.optionals.iter().find(|field| field.definition.key() == key);
         debug_assert!(field.is_some(), "`{}` declares no optional setting `{key}`", self.values.entry().name);
         field.and_then(|field| field.values.as_ref())
     }
 
     /// The location of `key`, or `None` if the scenario does not set it.
     pub(crate) fn location_if_set(&self, key: &str) -> Option<Place> {
-        let optional = self.optionals.iter().find(|field| field.optional.key() == key);
-        optional.map_or_else(|| self.values.given(key), |field| field.given)
+        let optional = self.optionals.iter().find(|field| field.definition.key() == key);
+        optional.map_or_else(|| self.values.given(key), |field| field.location)
     }
 
     /// Formats each setting as a line of TOML, with a source comment on each default.
@@ -141,9 +151,9 @@ impl TableValues {
 #[derive(Debug)]
 pub(crate) struct PresetCatalog {
     /// A description of the table, for the reference documentation.
-    pub(crate) about: &'static str,
+    pub(crate) description: &'static str,
     /// The presets. The first is the default.
-    pub(crate) all: &'static [&'static TableDefinition],
+    pub(crate) presets: &'static [&'static TableDefinition],
     /// The source cited for the default preset.
     pub(crate) source: &'static str,
 }
@@ -155,7 +165,7 @@ pub(crate) struct SelectedPreset {
     pub(crate) preset: &'static str,
     /// The preset's values, with the scenario's overrides applied.
     pub(crate) fields: TableValues,
-    named: bool,
+    is_explicit: bool,
     source: &'static str,
 }
 
@@ -172,12 +182,12 @@ impl PresetCatalog {
         item: &Item<'_>,
         default_preset: Option<PresetNameAndSource>,
     ) -> SelectedPreset {
-        let find = |name| self.all.iter().copied().find(|section| section.entry.name == name);
+        let find = |name| self.presets.iter().copied().find(|section| section.entry.name == name);
         let other = default_preset.and_then(|(name, source)| Some((find(name)?, source)));
-        let (first, source) = other.unwrap_or((self.all[0], self.source));
+        let (first, source) = other.unwrap_or((self.presets[0], self.source));
         let chosen = |section: &'static TableDefinition, fields: Option<TableValues>, named| {
             let fields = fields.unwrap_or_else(|| TableValues::defaults(section));
-            SelectedPreset { preset: section.entry.name, fields, named, source }
+            SelectedPreset { preset: section.entry.name, fields, is_explicit: named, source }
         };
         if item.is_string() {
             let section = self.find_preset(item);
@@ -196,7 +206,7 @@ impl PresetCatalog {
 
     fn find_preset(&self, item: &Item<'_>) -> Option<&'static TableDefinition> {
         let names: Vec<(&str, &'static TableDefinition)> =
-            self.all.iter().map(|section| (section.entry.name, *section)).collect();
+            self.presets.iter().map(|section| (section.entry.name, *section)).collect();
         item.choice(&names)
     }
 }
@@ -204,12 +214,12 @@ impl PresetCatalog {
 impl SelectedPreset {
     /// Whether this preset is the default because the scenario names none.
     pub(crate) const fn is_default(&self) -> bool {
-        !self.named
+        !self.is_explicit
     }
 
     /// Formats the preset name and all settings as lines of TOML.
     pub(crate) fn to_toml_lines(&self) -> Vec<String> {
-        let comment = if self.named { String::new() } else { format!("  # default: {}", self.source) };
+        let comment = if self.is_explicit { String::new() } else { format!("  # default: {}", self.source) };
         let mut lines = vec![format!("preset = \"{}\"{comment}", self.preset)];
         lines.extend(self.fields.to_toml_lines());
         lines
@@ -225,7 +235,8 @@ pub(crate) fn find_name_index_or_report<'n>(
     known_names: impl Iterator<Item = &'n str> + Clone,
 ) -> Option<usize> {
     let found = known_names.clone().position(|candidate| candidate == name);
-    // An empty known name failed to parse and may be the intended one, so avoid a follow-on error.
+    // An empty entry in `known_names` is a name that failed to parse and may be the intended one, so avoid a follow-on
+    // error.
     if found.is_none() && !known_names.clone().any(str::is_empty) {
         let message = format!("`{}`: there is no {kind_noun} `{name}`", item.path());
         let help = match nearest(name, known_names.clone()) {

@@ -39,11 +39,11 @@ fn read_background_actor(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>, spec
         let help = "set `min_size` and `max_size` in a `[[node_pool]]`";
         ctx.problems.report(Problem::warning(code::VALUE, message, item.place()).help(help));
     }
-    ctx.page.write_table_header("[[actor]]");
-    ctx.page.write_line(&format!("name = {}", toml_string_literal(entry.entry.name)));
+    ctx.resolved_toml.write_table_header("[[actor]]");
+    ctx.resolved_toml.write_line(&format!("name = {}", toml_string_literal(entry.entry.name)));
     let values = crate::config::read(entry.entry, &mut reader);
     reader.finish();
-    ctx.page.write_lines(&resolved(&values));
+    ctx.resolved_toml.write_lines(&resolved(&values));
     Some(Beside { entry, values })
 }
 

@@ -12,10 +12,10 @@ use crate::world::messages::fact::StepPhase;
 use crate::world::spec::{ClusterLayout, Spec};
 
 /// The value of `lasting` for a fault that never recovers.
-const NEVER: &str = "never";
+const NEVER_RECOVERS_KEYWORD: &str = "never";
 
 /// The value of `target` that selects every possible target.
-const EACH: &str = "each";
+const EACH_TARGET_KEYWORD: &str = "each";
 
 /// The cluster whose nodes, pods and workloads a fault can name.
 #[derive(Clone, Copy)]
@@ -40,31 +40,31 @@ pub(crate) struct ParsedFaults {
     pub(crate) specs: Vec<FaultSpec>,
     /// The faults that fire at a percentage of the upgrade, by index in `specs`. The public [`Trigger`] cannot get a
     /// variant for this, so their trigger is the placeholder that [`placeholder_for_percent_trigger`] returns.
-    pub(crate) shares: Vec<(usize, Ratio)>,
+    pub(crate) progress_triggers: Vec<(usize, Ratio)>,
 }
 
 impl ParsedFaults {
-    /// Puts these faults first, so that their indices do not depend on the scenario's other faults.
+    /// Inserts `faults` before the scenario's other faults, so that their indices do not depend on those.
     pub(super) fn prepend(&mut self, faults: Vec<FaultSpec>) {
-        self.shares.iter_mut().for_each(|(index, _)| *index += faults.len());
+        self.progress_triggers.iter_mut().for_each(|(index, _)| *index += faults.len());
         self.specs.splice(..0, faults);
     }
 }
 
 /// The placeholder trigger of a fault that a runbook's `fault` command injects. No tool reports this phase.
-pub(crate) const RUNBOOK_TRIGGER: Trigger =
+pub(crate) const RUNBOOK_FAULT_PLACEHOLDER_TRIGGER: Trigger =
     Trigger::Phase { unit: PlanUnit::Cluster, phase: StepPhase::Rebalancing, offset: Span::ZERO };
 
 /// When the faults of one `[[fault]]` table fire.
 #[derive(Clone, Copy)]
 struct FaultTiming {
     trigger: Trigger,
-    share: Option<Ratio>,
+    upgrade_progress: Option<Ratio>,
 }
 
 impl From<Trigger> for FaultTiming {
     fn from(trigger: Trigger) -> FaultTiming {
-        FaultTiming { trigger, share: None }
+        FaultTiming { trigger, upgrade_progress: None }
     }
 }
 
@@ -84,7 +84,7 @@ pub(crate) fn read_faults(ctx: &mut ReadContext<'_>, item: &Item<'_>, cluster: F
     let mut faults = ParsedFaults::default();
     for (specs, share) in item.tables().into_iter().filter_map(|reader| read_fault(ctx, reader, cluster)) {
         let indices = faults.specs.len()..faults.specs.len() + specs.len();
-        faults.shares.extend(indices.filter_map(|index| Some((index, share?))));
+        faults.progress_triggers.extend(indices.filter_map(|index| Some((index, share?))));
         faults.specs.extend(specs);
     }
     faults
@@ -102,8 +102,8 @@ pub(super) fn read_fault(
         reader.abandon();
         return None;
     };
-    ctx.page.write_table_header("[[fault]]");
-    ctx.page.write_line(&format!("kind = {}", toml_string_literal(kind.entry.name)));
+    ctx.resolved_toml.write_table_header("[[fault]]");
+    ctx.resolved_toml.write_line(&format!("kind = {}", toml_string_literal(kind.entry.name)));
     let targets = read_targets(ctx, &mut reader, kind, cluster);
     let trigger = read_timing(ctx, &mut reader, cluster);
     let lasting = match &kind.lasting {
@@ -112,20 +112,20 @@ pub(super) fn read_fault(
     };
     let values = crate::config::read(kind.entry, &mut reader);
     reader.finish();
-    ctx.page.write_lines(&resolved(&values));
-    let (FaultTiming { trigger, share }, lasting) = (trigger?, lasting?);
+    ctx.resolved_toml.write_lines(&resolved(&values));
+    let (FaultTiming { trigger, upgrade_progress: share }, lasting) = (trigger?, lasting?);
     let one = |target: Target| FaultSpec { kind, values: values.clone(), target, trigger, lasting };
     Some((targets?.into_iter().map(one).collect(), share))
 }
 
 fn find_fault_kind_or_report(ctx: &ReadContext<'_>, item: &Item<'_>, name: &str) -> Option<&'static FaultEntry> {
-    match ctx.own.find_fault(name) {
+    match ctx.custom_catalog.find_fault(name) {
         Ok(kind) => Some(kind),
         Err(unknown) => {
             let help = match unknown.nearest {
                 Some(meant) => format!("did you mean `{meant}`?"),
                 None => {
-                    let all = ctx.own.all_faults();
+                    let all = ctx.custom_catalog.all_faults();
                     let names: Vec<String> = all.map(|kind| format!("`{}`", kind.entry.name)).collect();
                     format!("available fault kinds: {}", names.join(", "))
                 }
@@ -153,8 +153,8 @@ fn read_targets(
     }
     let item = reader.required("target");
     let label = item.string()?;
-    ctx.page.write_line(&format!("target = {}", toml_string_literal(label)));
-    if label == EACH {
+    ctx.resolved_toml.write_line(&format!("target = {}", toml_string_literal(label)));
+    if label == EACH_TARGET_KEYWORD {
         return Some(Target::all(kind.aim, cluster.spec));
     }
     let resolve = |label: &str| Target::resolve(label, kind.aim, cluster.spec);
@@ -196,7 +196,7 @@ fn read_recurring_trigger(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>, ev
         }
     }
     let mean = every.span_within(Span::secs(1)..=LONGEST)?;
-    ctx.page.write_line(&format!("every = \"{mean}\""));
+    ctx.resolved_toml.write_line(&format!("every = \"{mean}\""));
     Some(Trigger::Every(mean))
 }
 
@@ -214,8 +214,10 @@ fn read_one_time_trigger(
     let offset = offset.unwrap_or(Span::ZERO);
     let text = at.is_string().then(|| at.string()).flatten();
     let trigger = match text {
-        Some(text) if text.trim_end().ends_with('%') => read_progress_percentage(ctx, &at)
-            .map(|share| FaultTiming { trigger: placeholder_for_percent_trigger(offset), share: Some(share) }),
+        Some(text) if text.trim_end().ends_with('%') => read_progress_percentage(ctx, &at).map(|share| FaultTiming {
+            trigger: placeholder_for_percent_trigger(offset),
+            upgrade_progress: Some(share),
+        }),
         // Text that starts like a number is parsed as a time, so that a typo in it is not reported as an unknown phase.
         Some(text) if !text.trim_start().starts_with(|c: char| c.is_ascii_digit() || c == '-') => {
             let resolve = |text: &str| Trigger::phase(text, offset, cluster.spec);
@@ -234,8 +236,8 @@ fn read_one_time_trigger(
         }
         Some(_) | None => at.span().map(|span| Trigger::At(Time::ZERO + span + offset).into()),
     };
-    ctx.page.write_line(&format!("at = {}", toml_string_literal(text.unwrap_or_default())));
-    ctx.page.write_line(&format!("offset = \"{offset}\""));
+    ctx.resolved_toml.write_line(&format!("at = {}", toml_string_literal(text.unwrap_or_default())));
+    ctx.resolved_toml.write_line(&format!("offset = \"{offset}\""));
     trigger
 }
 
@@ -258,11 +260,11 @@ fn read_fault_duration(
     default_source: &str,
 ) -> Option<Option<Span>> {
     if !item.is_given() {
-        ctx.page.write_line(&format!("lasting = \"{default}\"  # default: {default_source}"));
+        ctx.resolved_toml.write_line(&format!("lasting = \"{default}\"  # default: {default_source}"));
         return Some(Some(default));
     }
-    if item.is_string() && item.string() == Some(NEVER) {
-        ctx.page.write_line(&format!("lasting = \"{NEVER}\""));
+    if item.is_string() && item.string() == Some(NEVER_RECOVERS_KEYWORD) {
+        ctx.resolved_toml.write_line(&format!("lasting = \"{NEVER_RECOVERS_KEYWORD}\""));
         return Some(None);
     }
     let lasting = item.span_within(Span::millis(1)..=LONGEST)?;
@@ -270,6 +272,6 @@ fn read_fault_duration(
         span(&lasting.to_string()) == Ok(lasting),
         "a fault's printed duration does not parse back to the same value"
     );
-    ctx.page.write_line(&format!("lasting = \"{lasting}\""));
+    ctx.resolved_toml.write_line(&format!("lasting = \"{lasting}\""));
     Some(Some(lasting))
 }

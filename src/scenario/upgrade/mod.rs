@@ -2,7 +2,7 @@
 
 pub(super) mod actors;
 pub(super) mod fault;
-pub(super) mod hops;
+pub(super) mod intermediate_versions;
 pub(super) mod objective;
 pub(super) mod pool_strategy;
 pub(super) mod probe;

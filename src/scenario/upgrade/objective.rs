@@ -1,12 +1,14 @@
 //! `[objective]`: the limits that an upgrade is checked against. `[limits]`: the maximum length of a simulation run.
 
 use super::strategy::Chosen;
-use crate::base::{ColdSort, Span};
+use crate::base::{DynSort, Span};
 use crate::config::quantity::LONGEST;
 use crate::config::{Item, Kind, Problem, Setting, code};
 use crate::observe::laws::{self, Completion, Objective};
 use crate::scenario::context::{ReadContext, toml_string_literal};
-use crate::scenario::settings::record::{count_setting, period_setting, setting, settings_table_entry, span_setting};
+use crate::scenario::settings::record::{
+    count_setting, duration_setting, nonzero_duration_setting, settings_table_entry, unitless_setting,
+};
 use crate::scenario::settings::section::{OptionalSetting, TableDefinition, TableValues, find_name_index_or_report};
 
 /// Limits on the length of a simulation run.
@@ -20,134 +22,170 @@ pub struct Limits {
     pub tail: Span,
 }
 
-const ZERO_DOWNTIME: &str = "rollproof's choice: the default objective is zero downtime";
-/// The value that removes a limit.
-const ANY: &str = "any";
+const ZERO_DOWNTIME_DEFAULT_SOURCE: &str = "rollproof's choice: the default objective is zero downtime";
+/// The keyword that turns off one of the objective's limits.
+const NO_LIMIT_KEYWORD: &str = "any";
 /// The key that limits the time at risk of dropping requests. For runs with faults, it replaces the limit derived from
 /// the same faults without an upgrade.
 pub const EXPOSED_KEY: &str = "max_exposed";
 
-pub(crate) static OBJECTIVE: TableDefinition = TableDefinition {
+pub(crate) static OBJECTIVE_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "objective",
         "The limits that an upgrade must stay within for the verdict to be HOLDS.",
         &OBJECTIVE_SETTINGS,
-        &[ZERO_DOWNTIME],
+        &[ZERO_DOWNTIME_DEFAULT_SOURCE],
     ),
-    optionals: &[&MAX_LOST, &MAX_EXPOSED, &QUORUM_BREAKS, &MAX_API_GAP, &MAX_API_DEGRADED],
+    optionals: &[
+        &OPTIONAL_MAX_LOST_REQUESTS,
+        &OPTIONAL_MAX_TIME_AT_RISK,
+        &OPTIONAL_MAX_QUORUM_LOSSES,
+        &OPTIONAL_MAX_API_OUTAGE,
+        &OPTIONAL_MAX_API_DEGRADED_TIME,
+    ],
 };
-static OBJECTIVE_SETTINGS: [Setting; 1] = [setting(
+static OBJECTIVE_SETTINGS: [Setting; 1] = [unitless_setting(
     "completion",
     Kind::Choice(&["must-complete", "may-stop-safely"]),
     "\"must-complete\"",
     "Whether the upgrade must finish (`must-complete`), or may fail or stall as long as the other limits are met \
      (`may-stop-safely`).",
-    ZERO_DOWNTIME,
+    ZERO_DOWNTIME_DEFAULT_SOURCE,
 )];
-static MAX_LOST: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry("max-lost", OptionalSetting::ABOUT, &MAX_LOST_SETTING, &[ZERO_DOWNTIME]),
-    word: ANY,
-    absent: false,
+static OPTIONAL_MAX_LOST_REQUESTS: OptionalSetting = OptionalSetting {
+    entry: settings_table_entry(
+        "max-lost",
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &MAX_LOST_REQUESTS_SETTING,
+        &[ZERO_DOWNTIME_DEFAULT_SOURCE],
+    ),
+    disabling_keyword: NO_LIMIT_KEYWORD,
+    is_unset_by_default: false,
 };
-static MAX_LOST_SETTING: [Setting; 1] = [count_setting(
+static MAX_LOST_REQUESTS_SETTING: [Setting; 1] = [count_setting(
     "max_lost",
     "requests",
     0..=i64::MAX as u64,
     "0",
     "Maximum number of client requests that may be lost. `any` means no limit.",
-    ZERO_DOWNTIME,
+    ZERO_DOWNTIME_DEFAULT_SOURCE,
 )];
-static MAX_EXPOSED: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry("max-exposed", OptionalSetting::ABOUT, &MAX_EXPOSED_SETTING, &[ZERO_DOWNTIME]),
-    word: ANY,
-    absent: false,
+static OPTIONAL_MAX_TIME_AT_RISK: OptionalSetting = OptionalSetting {
+    entry: settings_table_entry(
+        "max-exposed",
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &MAX_TIME_AT_RISK_SETTING,
+        &[ZERO_DOWNTIME_DEFAULT_SOURCE],
+    ),
+    disabling_keyword: NO_LIMIT_KEYWORD,
+    is_unset_by_default: false,
 };
-static MAX_EXPOSED_SETTING: [Setting; 1] = [span_setting(
+static MAX_TIME_AT_RISK_SETTING: [Setting; 1] = [duration_setting(
     "max_exposed",
     "\"0s\"",
     "Maximum time that workloads may be at risk of dropping requests, even if none is dropped. Unlimited (`any`) if \
      you set only `max_lost`.",
-    ZERO_DOWNTIME,
+    ZERO_DOWNTIME_DEFAULT_SOURCE,
 )];
-static QUORUM_BREAKS: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry("quorum-breaks", OptionalSetting::ABOUT, &QUORUM_BREAKS_SETTING, &[ZERO_DOWNTIME]),
-    word: ANY,
-    absent: false,
+static OPTIONAL_MAX_QUORUM_LOSSES: OptionalSetting = OptionalSetting {
+    entry: settings_table_entry(
+        "quorum-breaks",
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &MAX_QUORUM_LOSSES_SETTING,
+        &[ZERO_DOWNTIME_DEFAULT_SOURCE],
+    ),
+    disabling_keyword: NO_LIMIT_KEYWORD,
+    is_unset_by_default: false,
 };
-static QUORUM_BREAKS_SETTING: [Setting; 1] = [count_setting(
+static MAX_QUORUM_LOSSES_SETTING: [Setting; 1] = [count_setting(
     "quorum_breaks",
     "quorum losses",
     0..=i64::MAX as u64,
     "0",
     "Maximum number of times that etcd may lose quorum. `any` means no limit.",
-    ZERO_DOWNTIME,
+    ZERO_DOWNTIME_DEFAULT_SOURCE,
 )];
-static MAX_API_GAP: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry("max-api-gap", OptionalSetting::ABOUT, &MAX_API_GAP_SETTING, &[ZERO_DOWNTIME]),
-    word: ANY,
-    absent: true,
+static OPTIONAL_MAX_API_OUTAGE: OptionalSetting = OptionalSetting {
+    entry: settings_table_entry(
+        "max-api-gap",
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &MAX_API_OUTAGE_SETTING,
+        &[ZERO_DOWNTIME_DEFAULT_SOURCE],
+    ),
+    disabling_keyword: NO_LIMIT_KEYWORD,
+    is_unset_by_default: true,
 };
-static MAX_API_GAP_SETTING: [Setting; 1] = [span_setting(
+static MAX_API_OUTAGE_SETTING: [Setting; 1] = [duration_setting(
     "max_api_gap",
     "\"5s\"",
     "Longest allowed Kubernetes API outage, during which no API request can succeed. `any` means no limit.",
-    ZERO_DOWNTIME,
+    ZERO_DOWNTIME_DEFAULT_SOURCE,
 )];
-static MAX_API_DEGRADED: OptionalSetting = OptionalSetting {
+static OPTIONAL_MAX_API_DEGRADED_TIME: OptionalSetting = OptionalSetting {
     entry: settings_table_entry(
         "max-api-degraded",
-        OptionalSetting::ABOUT,
-        &MAX_API_DEGRADED_SETTING,
-        &[ZERO_DOWNTIME],
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &MAX_API_DEGRADED_TIME_SETTING,
+        &[ZERO_DOWNTIME_DEFAULT_SOURCE],
     ),
-    word: ANY,
-    absent: true,
+    disabling_keyword: NO_LIMIT_KEYWORD,
+    is_unset_by_default: true,
 };
-static MAX_API_DEGRADED_SETTING: [Setting; 1] = [span_setting(
+static MAX_API_DEGRADED_TIME_SETTING: [Setting; 1] = [duration_setting(
     "max_api_degraded",
     "\"0s\"",
     "The upgrade is refuted if the Kubernetes API is partly unavailable for longer than this in total. `any` \
      means no limit.",
-    ZERO_DOWNTIME,
+    ZERO_DOWNTIME_DEFAULT_SOURCE,
 )];
 
 /// The keys of `[objective]` that `[objective.faults.N]` does not have.
-pub(crate) static WITHOUT_FAULTS: TableDefinition = TableDefinition {
-    entry: &settings_table_entry("duration", "The time limit for the whole upgrade.", &[], &[NO_DEADLINE]),
-    optionals: &[&MAX_DURATION],
+pub(crate) static FAULT_FREE_OBJECTIVE_TABLE: TableDefinition = TableDefinition {
+    entry: &settings_table_entry(
+        "duration",
+        "The time limit for the whole upgrade.",
+        &[],
+        &[NO_DEADLINE_DEFAULT_SOURCE],
+    ),
+    optionals: &[&OPTIONAL_MAX_UPGRADE_DURATION],
 };
-const NO_DEADLINE: &str = "rollproof's choice: an upgrade may take any time unless you set a limit";
-static MAX_DURATION: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry("max-duration", OptionalSetting::ABOUT, &MAX_DURATION_SETTING, &[NO_DEADLINE]),
-    word: ANY,
-    absent: true,
+const NO_DEADLINE_DEFAULT_SOURCE: &str = "rollproof's choice: an upgrade may take any time unless you set a limit";
+static OPTIONAL_MAX_UPGRADE_DURATION: OptionalSetting = OptionalSetting {
+    entry: settings_table_entry(
+        "max-duration",
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &MAX_UPGRADE_DURATION_SETTING,
+        &[NO_DEADLINE_DEFAULT_SOURCE],
+    ),
+    disabling_keyword: NO_LIMIT_KEYWORD,
+    is_unset_by_default: true,
 };
-static MAX_DURATION_SETTING: [Setting; 1] = [period_setting(
+static MAX_UPGRADE_DURATION_SETTING: [Setting; 1] = [nonzero_duration_setting(
     "max_duration",
     "\"4h\"",
     "Maximum duration of the upgrade, including any time that it waits for a maintenance window. It does not apply to \
      runs in which `prove` injects faults. `any` means no limit.",
-    NO_DEADLINE,
+    NO_DEADLINE_DEFAULT_SOURCE,
 )];
 
 /// The number of maintenance windows that the default time limit covers. Estimate: a week of daily windows.
-const WINDOWS_SIMULATED: u64 = 7;
+const DEFAULT_MAINTENANCE_WINDOW_COUNT: u64 = 7;
 
-pub(crate) static LIMITS: TableDefinition = TableDefinition {
+pub(crate) static SIMULATION_LIMITS_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "limits",
         "Limits on the length of a simulation run.",
-        &LIMITS_SETTINGS,
+        &SIMULATION_LIMIT_SETTINGS,
         &["rollproof"],
     ),
     optionals: &[],
 };
 /// The highest allowed limit on simulation events. Events and writes are numbered with 32 bits, and this leaves a
 /// margin because a restore makes several writes at once.
-const EVENTS_MAX: u64 = 4_000_000_000;
+const MAX_SIMULATION_EVENT_LIMIT: u64 = 4_000_000_000;
 
-static LIMITS_SETTINGS: [Setting; 3] = [
-    period_setting(
+static SIMULATION_LIMIT_SETTINGS: [Setting; 3] = [
+    nonzero_duration_setting(
         "horizon",
         "\"24h\"",
         "Simulated time limit. A run that exceeds it ends with the verdict UNDECIDED. The default is extended to cover \
@@ -157,13 +195,13 @@ static LIMITS_SETTINGS: [Setting; 3] = [
     count_setting(
         "events",
         "events",
-        1..=EVENTS_MAX,
+        1..=MAX_SIMULATION_EVENT_LIMIT,
         "100000000",
         "Maximum number of simulation events. A run that exceeds it ends with the verdict UNDECIDED.",
         "rollproof's choice: the event limit is about 1,000 times the number of events in the example scenario \
          book-ch18",
     ),
-    span_setting(
+    duration_setting(
         "tail",
         "\"1m\"",
         "How long client traffic continues after the upgrade ends, to catch late request failures.",
@@ -172,57 +210,57 @@ static LIMITS_SETTINGS: [Setting; 3] = [
     ),
 ];
 
-/// A scenario's objectives for runs without and with injected faults.
+/// A scenario's objectives (pass criteria) for runs without and with injected faults.
 pub(crate) struct ObjectivesByFaultCount {
     /// The objective for runs without faults.
-    pub(crate) plain: Objective,
+    pub(crate) without_faults: Objective,
     /// The objectives from `[objective.faults.N]`, sorted by the number of faults `N`, which is at least 1.
-    pub(crate) faults: Vec<(u32, Objective)>,
+    pub(crate) by_fault_count: Vec<(u32, Objective)>,
     /// The time limit for the upgrade without faults.
     pub(crate) max_duration: Option<Span>,
 }
 
 /// The largest `N` in `[objective.faults.N]`.
-pub(crate) const FAULTS_MAX: u32 = 9;
+pub(crate) const MAX_OBJECTIVE_FAULT_COUNT: u32 = 9;
 
 /// Reads `[objective]` and any `[objective.faults.N]`.
-pub(crate) fn read(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> ObjectivesByFaultCount {
+pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> ObjectivesByFaultCount {
     let Some(mut reader) = item.table() else {
-        let plain = objective_without_faults(ctx, &TableValues::defaults(&OBJECTIVE), None);
-        return ObjectivesByFaultCount { plain, faults: Vec::new(), max_duration: None };
+        let plain = objective_without_faults(ctx, &TableValues::defaults(&OBJECTIVE_TABLE), None);
+        return ObjectivesByFaultCount { without_faults: plain, by_fault_count: Vec::new(), max_duration: None };
     };
-    let fields = TableValues::read(&OBJECTIVE, &mut reader);
+    let fields = TableValues::read(&OBJECTIVE_TABLE, &mut reader);
     let named = read_invariant_names(ctx, &reader.optional("laws"));
-    let duration = TableValues::read(&WITHOUT_FAULTS, &mut reader);
+    let duration = TableValues::read(&FAULT_FREE_OBJECTIVE_TABLE, &mut reader);
     let by_number = reader.optional("faults");
     reader.finish();
     let plain = objective_without_faults(ctx, &fields, named);
     let max_duration = read_max_duration(ctx, &duration, &plain);
     let mut faults = Vec::new();
     for (key, item) in by_number.entries() {
-        let number = key.name.parse().ok().filter(|number| (1..=FAULTS_MAX).contains(number));
+        let number = key.name.parse().ok().filter(|number| (1..=MAX_OBJECTIVE_FAULT_COUNT).contains(number));
         let (Some(number), Some(mut reader)) = (number, item.table()) else {
             let message = format!(
                 "invalid entry `{}` in `objective.faults`: each entry must be a table named after a number of faults",
                 key.name
             );
-            let help = format!("use a number from 1 to {FAULTS_MAX}, as in [objective.faults.1]");
+            let help = format!("use a number from 1 to {MAX_OBJECTIVE_FAULT_COUNT}, as in [objective.faults.1]");
             ctx.problems.report(Problem::error(code::VALUE, message, key.place).help(help));
             continue;
         };
-        let fields = TableValues::read(&OBJECTIVE, &mut reader);
+        let fields = TableValues::read(&OBJECTIVE_TABLE, &mut reader);
         let named = read_invariant_names(ctx, &reader.optional("laws"));
         reader.finish();
         faults.push((number, objective_with_faults(ctx, number, &fields, named, &plain)));
     }
-    faults.cold_sort_by_key(|(number, _)| *number);
-    ObjectivesByFaultCount { plain, faults, max_duration }
+    faults.dyn_sort_by_key(|(number, _)| *number);
+    ObjectivesByFaultCount { without_faults: plain, by_fault_count: faults, max_duration }
 }
 
 fn read_max_duration(ctx: &mut ReadContext<'_>, fields: &TableValues, objective: &Objective) -> Option<Span> {
-    let key = MAX_DURATION.key();
+    let key = OPTIONAL_MAX_UPGRADE_DURATION.key();
     let (most, place) = (fields.optional_setting_values(key)?.span(key), fields.location_if_set(key)?);
-    ctx.page.write_lines(&fields.to_toml_lines());
+    ctx.resolved_toml.write_lines(&fields.to_toml_lines());
     if !objective.laws.contains(&laws::COMPLETION) {
         let message = "`objective.max_duration` has no effect unless `objective.laws` includes \"completion\"";
         ctx.problems.report(Problem::warning(code::VALUE, message, place));
@@ -230,9 +268,9 @@ fn read_max_duration(ctx: &mut ReadContext<'_>, fields: &TableValues, objective:
     Some(most)
 }
 
-/// The default objective for runs with faults: `plain`, except that the upgrade may lose requests and may stop safely.
-/// Unless `[objective.faults.N]` limits the time at risk of dropping requests, that time is compared with a run that
-/// has the same faults but no upgrade.
+/// The default objective for runs with faults. It equals `plain`, the objective without faults, except that the upgrade
+/// may lose requests and may stop safely. Unless `[objective.faults.N]` limits the time at risk of dropping requests,
+/// that time is compared with a run that has the same faults but no upgrade.
 pub fn of_any_plan(plain: &Objective) -> Objective {
     Objective { max_lost: None, completion: Completion::MayStopSafely, ..plain.clone() }
 }
@@ -256,18 +294,18 @@ fn objective_with_faults(
         completion: if given("completion") { own.completion } else { any.completion },
         laws: if invariants.is_some() { own.laws } else { any.laws },
     };
-    // Omit a default `max_exposed`: written out, it would replace the limit derived from the run without an upgrade.
+    // Omit a default `max_exposed`: an explicit value would replace the limit derived from the run without an upgrade.
     let lines = objective_entries(&objective).into_iter().filter(|(key, _)| *key != EXPOSED_KEY || given(EXPOSED_KEY));
     let lines: Vec<String> =
         lines.map(|(key, value)| format!("{key} = {value}{}", default_source_comment(given(key)))).collect();
-    ctx.page.write_table(&format!("[objective.faults.{fault_count}]"), &lines);
+    ctx.resolved_toml.write_table(&format!("[objective.faults.{fault_count}]"), &lines);
     write_resolved_invariants(ctx, &objective, invariants.is_some());
     objective
 }
 
-/// Each key of an objective except `laws`, with its value as TOML.
+/// Each key of an objective with its value as TOML, except `laws` (the list of invariants).
 pub fn objective_entries(objective: &Objective) -> [(&'static str, String); 6] {
-    let any = || toml_string_literal(ANY);
+    let any = || toml_string_literal(NO_LIMIT_KEYWORD);
     let count = |most: Option<u64>| most.map_or_else(any, |most| most.to_string());
     let span = |most: Option<Span>| most.map_or_else(any, |most| toml_string_literal(&most.to_string()));
     let completion = match objective.completion {
@@ -317,22 +355,26 @@ fn objective_without_faults(
     let laws_given = invariant_names.is_some();
     let objective = objective_from_fields(fields, invariant_names);
     let lines = fields.to_toml_lines().into_iter().map(|line| match line.split(' ').next() {
-        Some(EXPOSED_KEY) if objective.max_exposed.is_none() => format!("{EXPOSED_KEY} = \"{ANY}\""),
+        Some(EXPOSED_KEY) if objective.max_exposed.is_none() => format!("{EXPOSED_KEY} = \"{NO_LIMIT_KEYWORD}\""),
         Some(_) | None => line,
     });
-    ctx.page.write_table("[objective]", &lines.collect::<Vec<_>>());
+    ctx.resolved_toml.write_table("[objective]", &lines.collect::<Vec<_>>());
     write_resolved_invariants(ctx, &objective, laws_given);
     objective
 }
 
 fn write_resolved_invariants(ctx: &mut ReadContext<'_>, objective: &Objective, is_set_in_scenario: bool) {
     let names: Vec<String> = objective.laws.iter().map(|law| toml_string_literal(law)).collect();
-    ctx.page.write_line(&format!("laws = [{}]{}", names.join(", "), default_source_comment(is_set_in_scenario)));
+    ctx.resolved_toml.write_line(&format!(
+        "laws = [{}]{}",
+        names.join(", "),
+        default_source_comment(is_set_in_scenario)
+    ));
 }
 
 /// The `# default:` comment for an objective key, or an empty string if the scenario sets the key.
 fn default_source_comment(is_set_in_scenario: bool) -> String {
-    if is_set_in_scenario { String::new() } else { format!("  # default: {ZERO_DOWNTIME}") }
+    if is_set_in_scenario { String::new() } else { format!("  # default: {ZERO_DOWNTIME_DEFAULT_SOURCE}") }
 }
 
 /// Reads the invariant names in `laws`, and reports unknown ones. `None` if the key is absent.
@@ -356,10 +398,10 @@ pub(crate) fn read_limits_table(
     strategy: &Chosen,
     max_duration: Option<Span>,
 ) -> Limits {
-    let fields = TableValues::read_or_defaults(&LIMITS, item);
+    let fields = TableValues::read_or_defaults(&SIMULATION_LIMITS_TABLE, item);
     let (mut horizon, mut lines) = (fields.values.span("horizon"), fields.to_toml_lines());
     let window = strategy.actor().maintenance_window().filter(|window| window.lasts < window.every);
-    let windows = window.map(|window| window.opens + window.every * WINDOWS_SIMULATED);
+    let windows = window.map(|window| window.opens + window.every * DEFAULT_MAINTENANCE_WINDOW_COUNT);
     let allowed = max_duration.map(|most| most + fields.values.span("tail") + Span::secs(1));
     let needed = windows.max(allowed).map_or(Span::ZERO, |needed| (strategy.start() + needed).min(LONGEST));
     if fields.location_if_set("horizon").is_none() && needed > horizon {
@@ -368,6 +410,6 @@ pub(crate) fn read_limits_table(
         lines.retain(|line| !line.starts_with("horizon "));
         lines.insert(0, format!("horizon = \"{horizon}\"  # default: {why}"));
     }
-    ctx.page.write_table("[limits]", &lines);
+    ctx.resolved_toml.write_table("[limits]", &lines);
     Limits { horizon, events: fields.values.count("events"), tail: fields.values.span("tail") }
 }

@@ -8,7 +8,7 @@ use crate::config::{Diagnostics, Item, Key, Problem, Table, Value, ValueKind, Va
 use crate::scenario::context::{ReadContext, closed_object_schema, json_schema_properties, toml_string_literal};
 use crate::scenario::platform::pool::ParsedPool;
 use crate::strategy::Actor;
-use crate::strategy::per_pool::{POOL_TOOLS, PerPoolUpgradeTool, PoolStrategy, can_combine_strategies};
+use crate::strategy::per_pool::{PER_POOL_UPGRADE_TOOLS, PerPoolUpgradeTool, PoolStrategy, can_combine_strategies};
 use crate::world::ids::PoolId;
 
 /// A parsed `[node_pool.strategy]` table, before it inherits from `[strategy]`.
@@ -31,7 +31,7 @@ impl ParsedPoolStrategy {
 /// The upgrade tools and settings of the node pools that override `[strategy]`.
 #[derive(Clone, Debug)]
 pub(crate) struct PoolStrategies {
-    cluster: &'static PerPoolUpgradeTool,
+    cluster_tool: &'static PerPoolUpgradeTool,
     pools: Vec<PoolStrategy>,
 }
 
@@ -47,24 +47,24 @@ pub(crate) fn read_pool_strategy(
         reader.abandon();
         return None;
     };
-    let values = Values::read_listed_keys_else_defaults(tool.strategy.entry, tool.keys, &mut reader);
+    let values = Values::read_listed_keys_else_defaults(tool.strategy.entry, tool.per_pool_setting_keys, &mut reader);
     reader.finish();
     if !is_upgraded {
         let message = format!("`{}` has no effect: the node pool has `upgrade = false`", item.path());
         ctx.problems.report(Problem::warning(code::VALUE, message, item.place()));
     }
-    ctx.page.write_table_header("[node_pool.strategy]");
+    ctx.resolved_toml.write_table_header("[node_pool.strategy]");
     if name.is_given() {
-        ctx.page.write_line(&format!("name = {}", toml_string_literal(tool.name())));
+        ctx.resolved_toml.write_line(&format!("name = {}", toml_string_literal(tool.name())));
     }
     let inherits = ctx.strategy.as_deref() == Some(tool.name());
     for (setting, line) in tool.strategy.entry.settings.iter().zip(resolved(&values)) {
-        if !tool.keys.contains(&setting.key) {
+        if !tool.per_pool_setting_keys.contains(&setting.key) {
             continue;
         }
         match inherits && values.given(setting.key).is_none() {
-            true => ctx.page.write_line(&format!("# {}: as in [strategy]", setting.key)),
-            false => ctx.page.write_line(&line),
+            true => ctx.resolved_toml.write_line(&format!("# {}: as in [strategy]", setting.key)),
+            false => ctx.resolved_toml.write_line(&line),
         }
     }
     Some(ParsedPoolStrategy { tool, values })
@@ -77,14 +77,14 @@ fn select_pool_upgrade_tool(
     name: &Item<'_>,
 ) -> Option<&'static PerPoolUpgradeTool> {
     // A missing or unknown strategy name is reported when `[strategy]` is read.
-    let strategy = ctx.own.find_strategy(ctx.strategy.as_deref()?).ok()?;
-    let Some(cluster) = POOL_TOOLS.iter().find(|tool| std::ptr::eq(tool.strategy, strategy)) else {
+    let strategy = ctx.custom_catalog.find_strategy(ctx.strategy.as_deref()?).ok()?;
+    let Some(cluster) = PER_POOL_UPGRADE_TOOLS.iter().find(|tool| std::ptr::eq(tool.strategy, strategy)) else {
         let message =
             format!("strategy `{}` cannot upgrade one node pool differently from the others", strategy.entry.name);
         let help = format!(
             "remove `{}`, or use one of these strategies: {}",
             table.path(),
-            backticked_tool_names(POOL_TOOLS.iter())
+            backticked_tool_names(PER_POOL_UPGRADE_TOOLS.iter())
         );
         ctx.problems.report(Problem::error(code::VALUE, message, table.place()).help(help));
         return None;
@@ -93,12 +93,12 @@ fn select_pool_upgrade_tool(
         return Some(cluster);
     }
     let given = name.string()?;
-    let accepted = || POOL_TOOLS.iter().filter(|tool| cluster.can_combine_with(tool));
+    let accepted = || PER_POOL_UPGRADE_TOOLS.iter().filter(|tool| cluster.can_combine_with(tool));
     if let Some(tool) = accepted().find(|tool| tool.name() == given) {
         return Some(tool);
     }
     let choices = format!("with `{}`, a node pool can use {}", cluster.name(), backticked_tool_names(accepted()));
-    let problem = if ctx.own.find_strategy(given).is_ok() {
+    let problem = if ctx.custom_catalog.find_strategy(given).is_ok() {
         let message = format!(
             "a node pool upgraded by `{given}` cannot be simulated in a cluster upgraded by `{}`",
             cluster.name()
@@ -130,14 +130,14 @@ impl PoolStrategies {
             })
         };
         let pools: Vec<PoolStrategy> = pools.iter().enumerate().filter_map(own).collect();
-        (!pools.is_empty()).then_some(PoolStrategies { cluster, pools })
+        (!pools.is_empty()).then_some(PoolStrategies { cluster_tool: cluster, pools })
     }
 
     /// Builds the simulated tool that upgrades all node pools. `None` if `strategy` is not the one that the pools'
     /// settings were read for.
     pub(crate) fn build_pool_upgrade_tool(&self, strategy: &Chosen) -> Option<Box<dyn Actor>> {
-        std::ptr::eq(self.cluster.strategy, strategy.entry)
-            .then(|| self.cluster.build_actor(&strategy.values, &self.pools))
+        std::ptr::eq(self.cluster_tool.strategy, strategy.entry)
+            .then(|| self.cluster_tool.build_actor(&strategy.values, &self.pools))
     }
 }
 
@@ -170,7 +170,7 @@ fn drop_incompatible_pool_keys(
     if own.as_deref().is_some_and(|own| can_combine_strategies(new_strategy, own)) {
         return true;
     }
-    let keys = PerPoolUpgradeTool::find(new_strategy).map_or(&[][..], |tool| tool.keys);
+    let keys = PerPoolUpgradeTool::find(new_strategy).map_or(&[][..], |tool| tool.per_pool_setting_keys);
     table.entries.retain(|(key, _): &(Key, Value)| {
         let name = key.name.as_str();
         let message = match &own {
@@ -182,7 +182,11 @@ fn drop_incompatible_pool_keys(
             }
             None if name == "name" => return false,
             // Keep a key that no upgrade tool has, so that the parser reports it as unknown.
-            _ if keys.contains(&name) || !POOL_TOOLS.iter().any(|tool| tool.keys.contains(&name)) => return true,
+            _ if keys.contains(&name)
+                || !PER_POOL_UPGRADE_TOOLS.iter().any(|tool| tool.per_pool_setting_keys.contains(&name)) =>
+            {
+                return true;
+            }
             _ => format!(
                 "`node_pool.strategy.{name}` is ignored: strategy `{new_strategy}` has no such node pool \
                  setting"
@@ -197,11 +201,14 @@ fn drop_incompatible_pool_keys(
 /// The JSON Schema of `[node_pool.strategy]`. It allows every tool's keys, because `[strategy]` may name the tool.
 pub(crate) fn pool_strategy_json_schema() -> Json {
     let mut all = Map::new();
-    for tool in POOL_TOOLS {
-        for (key, mut schema) in
-            json_schema_properties(tool.strategy.entry).into_iter().filter(|(key, _)| tool.keys.contains(&key.as_str()))
+    for tool in PER_POOL_UPGRADE_TOOLS {
+        for (key, mut schema) in json_schema_properties(tool.strategy.entry)
+            .into_iter()
+            .filter(|(key, _)| tool.per_pool_setting_keys.contains(&key.as_str()))
         {
-            let tools = backticked_tool_names(POOL_TOOLS.iter().filter(|tool| tool.keys.contains(&key.as_str())));
+            let tools = backticked_tool_names(
+                PER_POOL_UPGRADE_TOOLS.iter().filter(|tool| tool.per_pool_setting_keys.contains(&key.as_str())),
+            );
             if let Some(fields) = schema.as_object_mut() {
                 fields.remove("default");
                 let setting = tool.strategy.entry.settings.iter().find(|setting| setting.key == key);
@@ -213,7 +220,7 @@ pub(crate) fn pool_strategy_json_schema() -> Json {
             all.entry(key).or_insert(schema);
         }
     }
-    let tools: Vec<&str> = POOL_TOOLS.iter().map(PerPoolUpgradeTool::name).collect();
+    let tools: Vec<&str> = PER_POOL_UPGRADE_TOOLS.iter().map(PerPoolUpgradeTool::name).collect();
     let about = "The tool that upgrades this node pool. Defaults to strategy.name.";
     all.insert("name".to_owned(), json!({ "type": "string", "enum": tools, "description": about }));
     let mut schema = closed_object_schema(Json::Object(all), &[]);

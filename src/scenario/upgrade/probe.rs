@@ -4,83 +4,101 @@ use crate::base::IdVec;
 use crate::config::{Item, Problem, Reader, Setting, code};
 use crate::fault::{Aim, Target};
 use crate::scenario::context::{ReadContext, toml_string_literal};
-use crate::scenario::settings::record::{dist_setting, estimate, period_setting, settings_table_entry, span_setting};
+use crate::scenario::settings::record::{
+    distribution_setting, duration_setting, estimate, nonzero_duration_setting, settings_table_entry,
+};
 use crate::scenario::settings::section::{OptionalSetting, TableDefinition, TableValues};
 use crate::world::ids::ProbeId;
 use crate::world::spec::{PlaneProbeSpec, ProbeKind, ProbeTarget, Spec};
 
 /// The settings of `[[probe]]`, except `name`, `kind` and `target`.
-pub(crate) static PROBE_CLIENT: TableDefinition = TableDefinition {
+pub(crate) static SYNTHETIC_PROBE_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "probe",
         "A synthetic probe: a client that sends requests to etcd or the API server and records the results. It adds \
          simulation events and control-plane load.",
-        &PROBE_CLIENT_SETTINGS,
-        &[ARBITRARY_DEFAULT],
+        &SYNTHETIC_PROBE_SETTINGS,
+        &[ARBITRARY_DEFAULT_SOURCE],
     ),
-    optionals: &[&IN_FLIGHT_MAX, &UNTIL],
+    optionals: &[&OPTIONAL_MAX_IN_FLIGHT_REQUESTS, &OPTIONAL_PROBE_STOP_TIME],
 };
-const ARBITRARY_DEFAULT: &str =
+const ARBITRARY_DEFAULT_SOURCE: &str =
     "rollproof's choice: this default is arbitrary, because no real tool defines one for a synthetic probe";
-static PROBE_CLIENT_SETTINGS: [Setting; 5] = [
-    period_setting("interval", "\"50ms\"", "How long the synthetic probe sleeps between requests.", ARBITRARY_DEFAULT),
-    dist_setting(
+static SYNTHETIC_PROBE_SETTINGS: [Setting; 5] = [
+    nonzero_duration_setting(
+        "interval",
+        "\"50ms\"",
+        "How long the synthetic probe sleeps between requests.",
+        ARBITRARY_DEFAULT_SOURCE,
+    ),
+    distribution_setting(
         "overhead",
         "\"0s\"",
         "Extra time that the synthetic probe needs to start each request, in addition to `interval`, as in a shell \
          loop.",
-        ARBITRARY_DEFAULT,
+        ARBITRARY_DEFAULT_SOURCE,
     ),
-    dist_setting(
+    distribution_setting(
         "reaction",
         "\"0s\"",
         "Delay between a response's arrival and the moment the synthetic probe records it.",
-        ARBITRARY_DEFAULT,
+        ARBITRARY_DEFAULT_SOURCE,
     ),
-    period_setting(
+    nonzero_duration_setting(
         "timeout",
         "\"10s\"",
         "Time after which an unanswered synthetic probe request counts as failed.",
         estimate!("a synthetic probe's timeout is longer than etcd's own 7 s request timeout"),
     ),
-    span_setting(
+    duration_setting(
         "from",
         "\"0s\"",
         "Time at which the synthetic probe starts, from the start of the run.",
-        ARBITRARY_DEFAULT,
+        ARBITRARY_DEFAULT_SOURCE,
     ),
 ];
-static IN_FLIGHT_MAX: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry("in-flight-max", OptionalSetting::ABOUT, &IN_FLIGHT_MAX_SETTING, &[ARBITRARY_DEFAULT]),
-    word: "none",
-    absent: true,
+static OPTIONAL_MAX_IN_FLIGHT_REQUESTS: OptionalSetting = OptionalSetting {
+    entry: settings_table_entry(
+        "in-flight-max",
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &MAX_IN_FLIGHT_REQUESTS_SETTING,
+        &[ARBITRARY_DEFAULT_SOURCE],
+    ),
+    disabling_keyword: "none",
+    is_unset_by_default: true,
 };
-static IN_FLIGHT_MAX_SETTING: [Setting; 1] = [crate::scenario::settings::record::count_setting(
+static MAX_IN_FLIGHT_REQUESTS_SETTING: [Setting; 1] = [crate::scenario::settings::record::count_setting(
     "in_flight_max",
     "requests",
     1..=1_000_000,
     "100",
     "Maximum number of in-flight requests. At this limit, the synthetic probe waits for one to finish.",
-    ARBITRARY_DEFAULT,
+    ARBITRARY_DEFAULT_SOURCE,
 )];
-static UNTIL: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry("until", OptionalSetting::ABOUT, &UNTIL_SETTING, &[ARBITRARY_DEFAULT]),
-    word: "end",
-    absent: true,
+static OPTIONAL_PROBE_STOP_TIME: OptionalSetting = OptionalSetting {
+    entry: settings_table_entry(
+        "until",
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &PROBE_STOP_TIME_SETTING,
+        &[ARBITRARY_DEFAULT_SOURCE],
+    ),
+    disabling_keyword: "end",
+    is_unset_by_default: true,
 };
-static UNTIL_SETTING: [Setting; 1] = [span_setting(
+static PROBE_STOP_TIME_SETTING: [Setting; 1] = [duration_setting(
     "until",
     "\"1h\"",
     "Time at which the synthetic probe stops, from the start of the run. `end` means the end of the run.",
-    ARBITRARY_DEFAULT,
+    ARBITRARY_DEFAULT_SOURCE,
 )];
 
 /// The values of a synthetic probe's `kind`.
-pub(crate) const KINDS: [(&str, ProbeKind); 2] = [("etcd-put", ProbeKind::EtcdPut), ("api-write", ProbeKind::ApiWrite)];
+pub(crate) const PROBE_KINDS_BY_NAME: [(&str, ProbeKind); 2] =
+    [("etcd-put", ProbeKind::EtcdPut), ("api-write", ProbeKind::ApiWrite)];
 /// The value of `target` that probes every control-plane node.
-pub(crate) const EACH_MEMBER: &str = "each-member";
+pub(crate) const EACH_MEMBER_TARGET_KEYWORD: &str = "each-member";
 /// The value of `target` that probes the API load balancer.
-pub(crate) const LOAD_BALANCER: &str = "load-balancer";
+pub(crate) const LOAD_BALANCER_TARGET_KEYWORD: &str = "load-balancer";
 
 /// Reads all `[[probe]]` tables.
 pub(crate) fn read_synthetic_probes(
@@ -103,21 +121,22 @@ fn read_synthetic_probe(
 ) -> Option<PlaneProbeSpec> {
     let (name_item, kind_item) = (reader.required("name"), reader.required("kind"));
     let target_item = reader.required("target");
-    let fields = TableValues::read(&PROBE_CLIENT, &mut reader);
+    let fields = TableValues::read(&SYNTHETIC_PROBE_TABLE, &mut reader);
     reader.finish();
     let name = name_item.name()?.to_owned();
     if earlier_probes.iter().any(|probe| probe.name == name) {
         let message = format!("duplicate synthetic probe name `{name}`");
         ctx.problems.report(Problem::error(code::DUPLICATE, message, name_item.place()));
     }
-    let kind = kind_item.choice(&KINDS)?;
+    let kind = kind_item.choice(&PROBE_KINDS_BY_NAME)?;
     let target = read_probe_target(ctx, &target_item, kind, spec)?;
-    ctx.page.write_table_header("[[probe]]");
-    ctx.page.write_line(&format!("name = {}", toml_string_literal(&name)));
-    let known = KINDS.iter().find(|(_, other)| *other == kind).map_or("", |(name, _)| *name);
-    ctx.page.write_line(&format!("kind = {}", toml_string_literal(known)));
-    ctx.page.write_line(&format!("target = {}", toml_string_literal(target_item.string().unwrap_or_default())));
-    ctx.page.write_lines(&fields.to_toml_lines());
+    ctx.resolved_toml.write_table_header("[[probe]]");
+    ctx.resolved_toml.write_line(&format!("name = {}", toml_string_literal(&name)));
+    let known = PROBE_KINDS_BY_NAME.iter().find(|(_, other)| *other == kind).map_or("", |(name, _)| *name);
+    ctx.resolved_toml.write_line(&format!("kind = {}", toml_string_literal(known)));
+    ctx.resolved_toml
+        .write_line(&format!("target = {}", toml_string_literal(target_item.string().unwrap_or_default())));
+    ctx.resolved_toml.write_lines(&fields.to_toml_lines());
     Some(PlaneProbeSpec {
         name,
         kind,
@@ -136,11 +155,13 @@ fn read_synthetic_probe(
 
 fn read_probe_target(ctx: &ReadContext<'_>, item: &Item<'_>, kind: ProbeKind, spec: &Spec) -> Option<ProbeTarget> {
     match (item.string()?, kind) {
-        (EACH_MEMBER, _) => Some(ProbeTarget::EachMember),
-        (LOAD_BALANCER, ProbeKind::ApiWrite) => Some(ProbeTarget::LoadBalancer),
-        (LOAD_BALANCER, ProbeKind::EtcdPut) => {
+        (EACH_MEMBER_TARGET_KEYWORD, _) => Some(ProbeTarget::EachMember),
+        (LOAD_BALANCER_TARGET_KEYWORD, ProbeKind::ApiWrite) => Some(ProbeTarget::LoadBalancer),
+        (LOAD_BALANCER_TARGET_KEYWORD, ProbeKind::EtcdPut) => {
             let message = "an `etcd-put` probe cannot target `load-balancer`: etcd members have no load balancer";
-            let help = format!("set `target` to `{EACH_MEMBER}`, or to a control-plane node such as `master-1`");
+            let help = format!(
+                "set `target` to `{EACH_MEMBER_TARGET_KEYWORD}`, or to a control-plane node such as `master-1`"
+            );
             ctx.problems.report(Problem::error(code::VALUE, message, item.place()).help(help));
             None
         }
@@ -149,7 +170,7 @@ fn read_probe_target(ctx: &ReadContext<'_>, item: &Item<'_>, kind: ProbeKind, sp
             Ok(_) | Err(_) => {
                 let message = format!("`{label}` is not a valid target for a synthetic probe");
                 let help = format!(
-                    "set `target` to `{EACH_MEMBER}`, `{LOAD_BALANCER}`, or a control-plane node such as `master-1`"
+                    "set `target` to `{EACH_MEMBER_TARGET_KEYWORD}`, `{LOAD_BALANCER_TARGET_KEYWORD}`, or a control-plane node such as `master-1`"
                 );
                 ctx.problems.report(Problem::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
                 None

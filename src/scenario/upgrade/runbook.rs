@@ -11,18 +11,19 @@ use crate::config::{
 use crate::fault::FaultSpec;
 use crate::scenario::context::ReadContext;
 use crate::scenario::load::{ScenarioSources, validate_and_build_scenario};
-use crate::scenario::lower::ScenarioParts;
 use crate::scenario::platform::cloud;
+use crate::scenario::read_tables::ScenarioParts;
 use crate::scenario::{Own, Refused, Scenario, assumed, infrastructure};
 use crate::strategy::Actor;
 use crate::strategy::runbook::{
-    COMMANDS_KEY, FILE_KEY, FaultCommand, KOPS_KEY, KOPS_SPEC_KEYS, RUNBOOK, Runbook, RunbookRun, WorkloadName,
+    FaultCommand, KOPS_RELEASE_SETTING_KEY, KOPS_SPEC_SETTING_KEYS, RUNBOOK_COMMANDS_SETTING_KEY,
+    RUNBOOK_FILE_SETTING_KEY, RUNBOOK_STRATEGY, Runbook, RunbookRun, WorkloadName,
 };
 
-/// The settings of the kOps strategies that a runbook keeps, in the order of [`KOPS_SPEC_KEYS`].
+/// The settings of the kOps strategies that a runbook keeps, in the order of [`KOPS_SPEC_SETTING_KEYS`].
 const KOPS_STRATEGY_KEYS: [&str; 2] = ["max_surge", "max_unavailable"];
 /// The strategy that an import assumes if its input names no provider and no upgrade tool.
-const IMPORT_FALLBACK: &str = "eks-managed";
+const IMPORT_FALLBACK_STRATEGY_NAME: &str = "eks-managed";
 
 /// A runbook's text, and its file name in reports.
 #[derive(Clone, Debug)]
@@ -34,7 +35,8 @@ pub(crate) struct RunbookFile {
 impl RunbookFile {
     /// The keys in `[strategy]` that hold this runbook, with their values.
     fn strategy_table_entries(&self) -> [(&'static str, Value); 2] {
-        [(FILE_KEY, &self.name), (COMMANDS_KEY, &self.text)].map(|(key, text)| (key, toml_string(text, Place::Nowhere)))
+        [(RUNBOOK_FILE_SETTING_KEY, &self.name), (RUNBOOK_COMMANDS_SETTING_KEY, &self.text)]
+            .map(|(key, text)| (key, toml_string(text, Place::Nowhere)))
     }
 
     /// The runbook as `--set` arguments.
@@ -82,14 +84,14 @@ impl Scenario {
         let mut root = self.table.clone();
         let runbook = RunbookFile { name: file.to_owned(), text: text.trim_start_matches('\u{feff}').to_owned() };
         runbook.to_scenario_overrides().iter().for_each(|change| _ = change.apply(&mut root, &[], &problems));
-        strategy::replace_scenario_strategy(&mut root, RUNBOOK.entry.name, &self.own, &mut sources, &problems);
+        strategy::replace_scenario_strategy(&mut root, RUNBOOK_STRATEGY.entry.name, &self.own, &mut sources, &problems);
         let mut changed = validate_and_build_scenario(
             root,
-            ScenarioSources { sources, file: SourceId(0), stem: &self.name },
+            ScenarioSources { sources, file: SourceId(0), default_name: &self.name },
             problems,
             &self.own,
         )?;
-        changed.locations.clone_from(&self.locations);
+        changed.manifest_locations.clone_from(&self.manifest_locations);
         Ok(changed)
     }
 
@@ -101,28 +103,31 @@ impl Scenario {
     pub(in crate::scenario) fn runbook_actor(&self) -> Option<Box<dyn Actor>> {
         let runbook = Arc::clone(self.runbook()?);
         let names =
-            self.objects.iter().map(|it| WorkloadName { namespace: it.namespace.clone(), name: it.name.clone() });
+            self.object_names.iter().map(|it| WorkloadName { namespace: it.namespace.clone(), name: it.name.clone() });
         Some(Box::new(RunbookRun::new(&self.strategy.values, runbook, names.collect())))
     }
 }
 
-/// Before a runbook replaces the strategy `old_strategy`, writes down what that strategy says about the cluster: that
-/// kOps created it, or that a provider manages its control plane.
+/// Before a runbook replaces the strategy `old_strategy`, stores in the scenario what that strategy implies about the
+/// cluster: that kOps created it, or that a provider manages its control plane.
 pub(super) fn preserve_kops_and_managed_settings(root: &mut Table, old_strategy: &str, custom_catalog: &Own) {
-    let is_guess =
-        old_strategy == IMPORT_FALLBACK && assumed::is_strategy_assumed(root) && !has_explicit_node_list(root);
+    let is_guess = old_strategy == IMPORT_FALLBACK_STRATEGY_NAME
+        && assumed::is_strategy_assumed(root)
+        && !has_explicit_node_list(root);
     if !is_guess && custom_catalog.find_strategy(old_strategy).is_ok_and(|strategy| strategy.hides_etcd) {
         infrastructure::set_managed_provider_if_unset(root, old_strategy);
     }
-    let is_kops = old_strategy != RUNBOOK.entry.name && cloud::uses_kops_strategy(root);
+    let is_kops = old_strategy != RUNBOOK_STRATEGY.entry.name && cloud::uses_kops_strategy(root);
     if let Some(Value { kind: ValueKind::Table(table), .. }) = root.get_mut("strategy").filter(|_| is_kops) {
         for (key, _) in &mut table.entries {
             if let Some(index) = KOPS_STRATEGY_KEYS.iter().position(|name| *name == key.name) {
-                KOPS_SPEC_KEYS[index].clone_into(&mut key.name);
+                KOPS_SPEC_SETTING_KEYS[index].clone_into(&mut key.name);
             }
         }
-        if table.get(KOPS_KEY).is_none() {
-            table.entries.push((toml_key(KOPS_KEY, Place::Nowhere), toml_string(old_strategy, Place::Nowhere)));
+        if table.get(KOPS_RELEASE_SETTING_KEY).is_none() {
+            table
+                .entries
+                .push((toml_key(KOPS_RELEASE_SETTING_KEY, Place::Nowhere), toml_string(old_strategy, Place::Nowhere)));
         }
     }
 }
@@ -144,7 +149,10 @@ pub(in crate::scenario) fn parse_runbook_and_add_faults(
     if !parts.strategy.is_runbook() {
         return;
     }
-    let (file, text) = (parts.strategy.values.text(FILE_KEY), parts.strategy.values.text(COMMANDS_KEY));
+    let (file, text) = (
+        parts.strategy.values.text(RUNBOOK_FILE_SETTING_KEY),
+        parts.strategy.values.text(RUNBOOK_COMMANDS_SETTING_KEY),
+    );
     let runbook = Runbook::parse(text);
     let syntax = runbook
         .errors
@@ -198,10 +206,10 @@ fn parse_fault_command(
         let kind = scalar.or(number.map(ValueKind::Float)).unwrap_or_else(|| ValueKind::String(text.to_owned()));
         Value { kind, place: Place::Nowhere }
     };
-    let keys = command.keys.iter().map(|(name, text)| (name.as_str(), text.as_str())).chain([("at", "0s")]);
+    let keys = command.key_values.iter().map(|(name, text)| (name.as_str(), text.as_str())).chain([("at", "0s")]);
     let entries = keys.map(|(name, text)| (toml_key(name, Place::Nowhere), value(text))).collect();
     let table = Table { entries, place: Place::Nowhere };
     let mut lower = ReadContext::new(&table, custom_catalog, problems);
     let (mut specs, _) = fault::read_fault(&mut lower, Reader::new(&table, problems), cluster)?;
-    Some(FaultSpec { trigger: fault::RUNBOOK_TRIGGER, ..specs.pop()? })
+    Some(FaultSpec { trigger: fault::RUNBOOK_FAULT_PLACEHOLDER_TRIGGER, ..specs.pop()? })
 }

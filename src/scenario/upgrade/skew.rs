@@ -12,7 +12,7 @@ pub(crate) fn check_kubelet_skew(check_input: &ValidationInput<'_, '_>, problems
     if check_input.strategy.entry.target == Target::Ignored || plane.to.minor <= plane.from.minor {
         return;
     }
-    let policy = SkewPolicy::for_strategy(check_input.strategy.name(), check_input.plane.provider());
+    let policy = SkewPolicy::for_strategy(check_input.strategy.name(), check_input.control_plane_hosting.provider());
     check_skew_of_skipped_pools(check_input, policy, problems);
     // The control plane goes first, so it is one minor version ahead before any worker is upgraded.
     let first_step = Version::new(plane.from.major, plane.from.minor + 1, 0);
@@ -34,12 +34,12 @@ pub(crate) fn check_kubelet_skew(check_input: &ValidationInput<'_, '_>, problems
             minor_version_count_text(policy.max_minor_skew(kubelet, server))
         );
         let help = format!("upgrade node pool `{}` to {}.{} first", pool.spec.name, plane.from.major, plane.from.minor);
-        problems.report(Problem::error(code::VALUE, message, check_input.cluster.target).help(help));
+        problems.report(Problem::error(code::VALUE, message, check_input.cluster.target_version).help(help));
     }
 }
 
-/// Reports the pools with workloads that stay at the old version, if only the platform's own policy forbids that. The
-/// simulation itself finds violations of Kubernetes' policy.
+/// Reports node pools that run workloads and are not upgraded, if the resulting version skew violates the provider's
+/// policy but not that of Kubernetes. The simulation itself finds violations of the Kubernetes policy.
 fn check_skew_of_skipped_pools(check_input: &ValidationInput<'_, '_>, policy: SkewPolicy, problems: &Diagnostics) {
     let (from, to) = (check_input.spec.control_plane.from, check_input.spec.control_plane.to);
     if policy.allows_kubelet_skew(from, to) || !SkewPolicy::Kubernetes.allows_kubelet_skew(from, to) {
@@ -54,7 +54,7 @@ fn check_skew_of_skipped_pools(check_input: &ValidationInput<'_, '_>, policy: Sk
             minor_version_count_text(policy.max_minor_skew(from, to))
         );
         let help = "upgrade the node pool too, or set `runs_apps = false` if it only hosts simulated clients";
-        problems.report(Problem::error(code::VALUE, message, check_input.cluster.target).help(help));
+        problems.report(Problem::error(code::VALUE, message, check_input.cluster.target_version).help(help));
     }
 }
 

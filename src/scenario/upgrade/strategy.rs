@@ -1,6 +1,6 @@
 //! `[strategy]`: the upgrade strategy and its settings. Also applies `--strategy`, which replaces it.
 
-use super::hops::{self, Hops};
+use super::intermediate_versions::{self, Hops};
 use crate::base::Span;
 use crate::config::printed::printed_value;
 use crate::config::{
@@ -8,12 +8,12 @@ use crate::config::{
     resolved,
 };
 use crate::scenario::context::{ReadContext, toml_string_literal};
-use crate::scenario::own::Own;
+use crate::scenario::custom_definitions::Own;
 use crate::scenario::platform::pool::ParsedPool;
 use crate::strategy::catalog::{CATALOG, StrategyEntry};
 use crate::strategy::checks::setting_checks::check_settings;
 use crate::strategy::machinery::{Plan, Run, toml};
-use crate::strategy::runbook::{COMMANDS_KEY, RUNBOOK};
+use crate::strategy::runbook::{RUNBOOK_COMMANDS_SETTING_KEY, RUNBOOK_STRATEGY};
 use crate::strategy::start::START;
 use crate::strategy::{Actor, Hops as Walk, own_plan};
 use crate::world::messages::reported::Goal;
@@ -23,7 +23,7 @@ use crate::world::messages::reported::Goal;
 pub struct Chosen {
     /// The strategy's definition, with the constructor of its simulated upgrade tool.
     pub entry: &'static StrategyEntry,
-    /// The strategy's settings.
+    /// The values of the upgrade strategy's settings, from `[strategy]`.
     pub values: Values,
     /// The custom upgrade plan, if the strategy is `plan`.
     pub plan: Option<Plan>,
@@ -46,7 +46,7 @@ impl Chosen {
     }
 
     pub(crate) fn is_runbook(&self) -> bool {
-        std::ptr::eq(self.entry, &RUNBOOK)
+        std::ptr::eq(self.entry, &RUNBOOK_STRATEGY)
     }
 
     /// When the upgrade begins, from the start of the run: the `start` setting, or zero if the strategy has none.
@@ -82,24 +82,24 @@ pub(crate) fn read_strategy_table(ctx: &mut ReadContext<'_>, item: &Item<'_>, po
     let name_item = reader.required("name");
     let name = name_item.string();
     let Some(entry) = name.and_then(|name| find_strategy_or_report(ctx, name_item.place(), name)) else {
-        // The other keys cannot be validated without a known strategy.
+        // The other keys of `[strategy]` cannot be validated without a known strategy.
         reader.abandon();
         return first();
     };
     let values = crate::config::read(entry.entry, &mut reader);
-    if std::ptr::eq(entry, &RUNBOOK) && values.given(COMMANDS_KEY).is_none() {
+    if std::ptr::eq(entry, &RUNBOOK_STRATEGY) && values.given(RUNBOOK_COMMANDS_SETTING_KEY).is_none() {
         let problem = Problem::error(code::MISSING, "the `runbook` strategy has no commands", name_item.place());
         ctx.problems.report(problem.help("pass --runbook FILE, or put the runbook's text in `strategy.commands`"));
     }
-    let stages = std::ptr::eq(entry, &own_plan::PLAN).then(|| reader.required(STAGES_KEY));
-    ctx.page.write_table_header("[strategy]");
-    ctx.page.write_line(&format!("name = {}", toml_string_literal(entry.entry.name)));
-    let hops = hops::read_intermediate_versions(ctx, &mut reader);
+    let stages = std::ptr::eq(entry, &own_plan::PLAN).then(|| reader.required(UPGRADE_PLAN_STAGES_KEY));
+    ctx.resolved_toml.write_table_header("[strategy]");
+    ctx.resolved_toml.write_line(&format!("name = {}", toml_string_literal(entry.entry.name)));
+    let hops = intermediate_versions::read_intermediate_versions(ctx, &mut reader);
     reader.finish();
-    ctx.page.write_lines(&resolved(&values));
+    ctx.resolved_toml.write_lines(&resolved(&values));
     let plan = stages.map(|stages| {
         if let Some(given) = stages.value() {
-            ctx.page.write_line(&format!("{STAGES_KEY} = {}", printed_value(given)));
+            ctx.resolved_toml.write_line(&format!("{UPGRADE_PLAN_STAGES_KEY} = {}", printed_value(given)));
         }
         let pools: Vec<&str> = pools.iter().map(|pool| pool.spec.name.as_str()).collect();
         toml::plan(&values, &stages, &pools)
@@ -108,20 +108,20 @@ pub(crate) fn read_strategy_table(ctx: &mut ReadContext<'_>, item: &Item<'_>, po
 }
 
 /// The key that holds the stages of a custom upgrade plan.
-const STAGES_KEY: &str = "stage";
+const UPGRADE_PLAN_STAGES_KEY: &str = "stage";
 
 pub(crate) fn find_strategy_or_report(
     ctx: &ReadContext<'_>,
     place: Place,
     name: &str,
 ) -> Option<&'static StrategyEntry> {
-    match ctx.own.find_strategy(name) {
+    match ctx.custom_catalog.find_strategy(name) {
         Ok(entry) => Some(entry),
         Err(unknown) => {
             let help = match unknown.nearest {
                 Some(meant) => format!("did you mean `{meant}`?"),
                 None => {
-                    let all = ctx.own.all_strategies();
+                    let all = ctx.custom_catalog.all_strategies();
                     let names: Vec<String> = all.map(|entry| format!("`{}`", entry.entry.name)).collect();
                     format!("available strategies: {}", names.join(", "))
                 }
@@ -144,7 +144,7 @@ pub(crate) fn replace_scenario_strategy(
     let argument = format!("strategy.name={}", toml_string_literal(name));
     let Some(change) = Override::parse(&argument, "--strategy", sources, problems) else { return };
     let old = crate::scenario::platform::cloud::strategy_name(root).map(str::to_owned);
-    if let Some(old) = old.as_deref().filter(|_| name == RUNBOOK.entry.name) {
+    if let Some(old) = old.as_deref().filter(|_| name == RUNBOOK_STRATEGY.entry.name) {
         super::runbook::preserve_kops_and_managed_settings(root, old, custom_catalog);
     }
     super::pool_strategy::adapt_pools_to_new_strategy(root, old.as_deref(), name, problems);
@@ -188,8 +188,11 @@ fn drop_settings_invalid_for(table: &mut Table, new_strategy: &'static Entry, pr
 /// Whether `key` is a setting of other strategies only. A key that no strategy has is left for the parser to report.
 fn is_other_strategy_key(key: &str, strategy: &Entry, all_strategies: &[&Entry]) -> bool {
     let has = |entry: &Entry| entry.settings.iter().any(|setting| setting.key == key);
-    let foreign = all_strategies.iter().any(|entry| has(entry)) || key == STAGES_KEY;
-    key != "name" && !has(strategy) && foreign && !(key == STAGES_KEY && strategy.name == own_plan::PLAN.entry.name)
+    let foreign = all_strategies.iter().any(|entry| has(entry)) || key == UPGRADE_PLAN_STAGES_KEY;
+    key != "name"
+        && !has(strategy)
+        && foreign
+        && !(key == UPGRADE_PLAN_STAGES_KEY && strategy.name == own_plan::PLAN.entry.name)
 }
 
 #[cfg(test)]
@@ -197,17 +200,22 @@ mod tests {
     use super::*;
     use crate::config::{Kind, Setting};
 
-    static SURGE: [Setting; 1] =
+    static TEST_SURGE_SETTING: [Setting; 1] =
         [Setting { key: "surge", about: "", kind: Kind::Bool, default: "true", unit: "", source: "" }];
-    static WITH_SURGE: Entry = Entry { name: "with", about: "", details: "", settings: &SURGE, sources: &[] };
-    static WITHOUT_SURGE: Entry = Entry { name: "without", about: "", details: "", settings: &[], sources: &[] };
+    static TEST_STRATEGY_WITH_SURGE: Entry =
+        Entry { name: "with", about: "", details: "", settings: &TEST_SURGE_SETTING, sources: &[] };
+    static TEST_STRATEGY_WITHOUT_SURGE: Entry =
+        Entry { name: "without", about: "", details: "", settings: &[], sources: &[] };
 
     #[test]
     fn only_settings_of_other_strategies_are_ignored() {
-        let all = [&WITH_SURGE, &WITHOUT_SURGE];
-        assert!(is_other_strategy_key("surge", &WITHOUT_SURGE, &all));
-        assert!(!is_other_strategy_key("surge", &WITH_SURGE, &all));
-        assert!(!is_other_strategy_key("surgee", &WITHOUT_SURGE, &all), "a slip is the reader's to report");
-        assert!(!is_other_strategy_key("name", &WITHOUT_SURGE, &all));
+        let all = [&TEST_STRATEGY_WITH_SURGE, &TEST_STRATEGY_WITHOUT_SURGE];
+        assert!(is_other_strategy_key("surge", &TEST_STRATEGY_WITHOUT_SURGE, &all));
+        assert!(!is_other_strategy_key("surge", &TEST_STRATEGY_WITH_SURGE, &all));
+        assert!(
+            !is_other_strategy_key("surgee", &TEST_STRATEGY_WITHOUT_SURGE, &all),
+            "a slip is the reader's to report"
+        );
+        assert!(!is_other_strategy_key("name", &TEST_STRATEGY_WITHOUT_SURGE, &all));
     }
 }

@@ -29,7 +29,7 @@ pub(crate) fn read_used_apis(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<
     }
     if !uses.is_empty() {
         let names: Vec<String> = uses.iter().map(|api| format!("\"{}\"", api.name)).collect();
-        ctx.page.write_line(&format!("uses_apis = [{}]", names.join(", ")));
+        ctx.resolved_toml.write_line(&format!("uses_apis = [{}]", names.join(", ")));
     }
     uses
 }

@@ -1,11 +1,14 @@
 //! `[app.NAME]`: Deployments, StatefulSets and DaemonSets, and their Services.
 
 use super::apis;
-use super::app_records::{APP, FLAW, HPA, NONE_SOURCE, PROBE, ROUTERS, SIDECAR, VOLUME};
-use super::network::{CNI_PROXY_ADDON, ParsedWorkloadNetwork};
+use super::app_records::{
+    CONTAINER_PROBE_TABLE, FEATURE_ABSENT_BY_DEFAULT_SOURCE, HPA_TABLE, INGRESS_CONTROLLER_PRESETS,
+    RELEASE_DEFECT_TABLE, SIDECAR_TABLE, VOLUME_TABLE, WORKLOAD_TABLE,
+};
+use super::network::{CNI_PROXY_ADDON_NAME, ParsedWorkloadNetwork};
 use super::pdb::{self, ParsedPdb};
-use super::rollout_records::{DAEMON_ROLLOUT, ROLLOUT, STATEFUL_ROLLOUT};
-use super::service_balancer_records::{GENERIC, SERVICE_BALANCERS};
+use super::rollout_records::{DAEMON_SET_ROLLOUT_TABLE, DEPLOYMENT_ROLLOUT_TABLE, STATEFUL_SET_ROLLOUT_TABLE};
+use super::service_balancer_records::{GENERIC_LB_PRESET_TABLE, SERVICE_LOAD_BALANCER_PRESETS};
 use crate::base::{Id, Rate};
 use crate::config::printed::printed_key;
 use crate::config::quantity::is_label;
@@ -22,16 +25,16 @@ use crate::world::spec::{
 };
 
 /// The value that disables an optional feature of a workload, such as a probe or PodDisruptionBudget.
-const NONE: &str = "none";
+const FEATURE_DISABLED_KEYWORD: &str = "none";
 
 /// Value of the system-cluster-critical PriorityClass. Source: kubernetes `pkg/apis/scheduling/types.go`.
-const CLUSTER_CRITICAL: u32 = 2_000_000_000;
+const SYSTEM_CLUSTER_CRITICAL_PRIORITY: u32 = 2_000_000_000;
 
 /// A parsed `[app.NAME]` table. Its `traffic` is parsed later, once all workloads are known.
 pub(crate) struct ParsedApp<'a> {
     pub(crate) spec: AppSpec,
     /// The TOML table header without brackets, such as `app.web`.
-    pub(crate) header: String,
+    pub(crate) table_header: String,
     pub(crate) traffic: Item<'a>,
     pub(crate) pdb: Option<ParsedPdb>,
     pub(crate) fields: TableValues,
@@ -39,12 +42,12 @@ pub(crate) struct ParsedApp<'a> {
     pub(crate) operators: super::operators::ParsedOperatorSettings<'a>,
     pub(crate) network: ParsedWorkloadNetwork<'a>,
     pub(crate) role: Option<crate::scenario::WorkloadRole>,
-    pub(crate) object: crate::scenario::ObjectName,
-    pub(crate) limit: Option<super::workload_limit::TimeAtRiskLimit>,
+    pub(crate) object_name: crate::scenario::ObjectName,
+    pub(crate) time_at_risk_limit: Option<super::workload_limit::TimeAtRiskLimit>,
     /// The location of the workload's name in the scenario file.
     pub(crate) place: Place,
     /// The name of the workload that serves this workload's HPA metrics, and the location of that name.
-    metrics: Option<(String, Place)>,
+    hpa_metrics_provider: Option<(String, Place)>,
 }
 
 impl ParsedApp<'_> {
@@ -80,10 +83,10 @@ pub(crate) fn read_workloads<'a>(
 fn resolve_hpa_metrics_servers(ctx: &ReadContext<'_>, apps: &mut [ParsedApp<'_>]) {
     let names: Vec<String> = apps.iter().map(|app| app.spec.name.clone()).collect();
     for app in apps {
-        let Some((name, place)) = &app.metrics else { continue };
+        let Some((name, place)) = &app.hpa_metrics_provider else { continue };
         let found = names.iter().position(|known| known == name).map(AppId::from_index);
         if found.is_none() {
-            let message = format!("`{}.hpa.metrics`: there is no workload `{name}`", app.header);
+            let message = format!("`{}.hpa.metrics`: there is no workload `{name}`", app.table_header);
             ctx.problems.report(Problem::error(code::UNKNOWN_CHOICE, message, *place));
         }
         app.spec.hpa = app.spec.hpa.map(|hpa| HpaSpec { metrics: found, ..hpa });
@@ -98,18 +101,19 @@ fn read_hpa(
     cpu_request: u64,
 ) -> (Option<HpaSpec>, Option<(String, Place)>) {
     if !item.is_given() || is_none_keyword(item) {
-        let comment = if item.is_given() { String::new() } else { format!("  # default: {NONE_SOURCE}") };
-        ctx.page.write_line(&format!("hpa = \"{NONE}\"{comment}"));
+        let comment =
+            if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
+        ctx.resolved_toml.write_line(&format!("hpa = \"{FEATURE_DISABLED_KEYWORD}\"{comment}"));
         return (None, None);
     }
-    let Some(reader) = item.table_or(NONE) else { return (None, None) };
-    let fields = TableValues::read_rejecting_unknown_keys(&HPA, reader);
+    let Some(reader) = item.table_or(FEATURE_DISABLED_KEYWORD) else { return (None, None) };
+    let fields = TableValues::read_rejecting_unknown_keys(&HPA_TABLE, reader);
     let values = &fields.values;
-    ctx.page
+    ctx.resolved_toml
         .write_line(&format!("# {header}.hpa: omitted keys use the defaults of kubernetes pkg/apis/autoscaling/v2"));
     let texts: Vec<String> =
         fields.to_toml_lines().iter().map(|line| strip_default_comment(line).trim_end().to_owned()).collect();
-    ctx.page.write_line(&format!("hpa = {{ {} }}", texts.join(", ")));
+    ctx.resolved_toml.write_line(&format!("hpa = {{ {} }}", texts.join(", ")));
     let (min, max) = (values.count("min") as u32, values.count("max") as u32);
     if min > max {
         let message = format!("`{header}.hpa`: `min` ({min}) must not be greater than `max` ({max})");
@@ -140,10 +144,10 @@ fn read_app<'a>(
     control_plane: &ControlPlaneSpec,
 ) -> ParsedApp<'a> {
     let header = format!("app.{}", printed_key(&key.name));
-    let fields = TableValues::read(&APP, &mut reader);
-    ctx.page.write_table(&format!("[{header}]"), &fields.to_toml_lines());
+    let fields = TableValues::read(&WORKLOAD_TABLE, &mut reader);
+    ctx.resolved_toml.write_table(&format!("[{header}]"), &fields.to_toml_lines());
     let pods = ParsedPodPlacement::read(&mut reader);
-    ctx.page.write_lines(&pods.lines);
+    ctx.resolved_toml.write_lines(&pods.toml_lines);
     let role = super::role::read_workload_role(ctx, &mut reader);
     let object = super::objects::read_object_name(ctx, &mut reader);
     let limit = super::workload_limit::read_time_at_risk_limit(ctx, &mut reader);
@@ -158,8 +162,8 @@ fn read_app<'a>(
     let pdb = read_pdb(ctx, &header, &reader.optional("pdb"));
     let rollout = read_rollout(ctx, &header, kind, read_pod_owner(&fields), &reader.optional("rollout"));
     let router = read_proxy_settings(ctx, &header, &reader.optional("router"));
-    let flaw = TableValues::read_or_defaults(&FLAW, &reader.optional("flaw"));
-    ctx.page.write_table(&format!("[{header}.flaw]"), &flaw.to_toml_lines());
+    let flaw = TableValues::read_or_defaults(&RELEASE_DEFECT_TABLE, &reader.optional("flaw"));
+    ctx.resolved_toml.write_table(&format!("[{header}.flaw]"), &flaw.to_toml_lines());
     let is_announced = network.read_l2_announcement(ctx, &header);
     let balancer = read_load_balancer(ctx, &header, &fields, is_announced, &reader.optional("load_balancer"));
     let operators = super::operators::read_operator_settings(ctx, &header, &mut reader);
@@ -183,7 +187,7 @@ fn read_app<'a>(
     let object = object.unwrap_or_else(|| crate::scenario::ObjectName::from_workload(&spec));
     ParsedApp {
         spec,
-        header,
+        table_header: header,
         traffic,
         pdb,
         fields,
@@ -191,18 +195,18 @@ fn read_app<'a>(
         operators,
         network,
         role,
-        object,
-        limit,
+        object_name: object,
+        time_at_risk_limit: limit,
         place: key.place,
-        metrics,
+        hpa_metrics_provider: metrics,
     }
 }
 
 /// Reads `sidecar`. Requests fail once either container stops, so if a regular (non-native) sidecar stops first, its
 /// preStop hook and SIGTERM handling replace the workload's.
 fn apply_sidecar_shutdown(app: &mut AppSpec, ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) {
-    let fields = TableValues::read_or_defaults(&SIDECAR, item);
-    ctx.page.write_table(&format!("[{header}.sidecar]"), &fields.to_toml_lines());
+    let fields = TableValues::read_or_defaults(&SIDECAR_TABLE, item);
+    ctx.resolved_toml.write_table(&format!("[{header}.sidecar]"), &fields.to_toml_lines());
     let values = &fields.values;
     let pre_stop = values.span("pre_stop");
     if !values.flag("native") && (pre_stop < app.pre_stop || app.on_sigterm == OnSigterm::Ignore) {
@@ -234,20 +238,21 @@ fn read_eligible_pools(
 
 fn read_probe(ctx: &mut ReadContext<'_>, header: &str, name: &str, item: &Item<'_>) -> Option<ProbeSpec> {
     if !item.is_given() || is_none_keyword(item) {
-        let comment = if item.is_given() { String::new() } else { format!("  # default: {NONE_SOURCE}") };
-        ctx.page.write_line(&format!("{name} = \"{NONE}\"{comment}"));
+        let comment =
+            if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
+        ctx.resolved_toml.write_line(&format!("{name} = \"{FEATURE_DISABLED_KEYWORD}\"{comment}"));
         return None;
     }
-    let fields = item.table_or(NONE).map_or_else(
-        || TableValues::defaults(&PROBE),
-        |reader| TableValues::read_rejecting_unknown_keys(&PROBE, reader),
+    let fields = item.table_or(FEATURE_DISABLED_KEYWORD).map_or_else(
+        || TableValues::defaults(&CONTAINER_PROBE_TABLE),
+        |reader| TableValues::read_rejecting_unknown_keys(&CONTAINER_PROBE_TABLE, reader),
     );
     let values = &fields.values;
-    ctx.page.write_line(&format!(
+    ctx.resolved_toml.write_line(&format!(
         "# {header}.{name}: omitted keys use the defaults of kubernetes pkg/apis/core/v1/defaults.go"
     ));
     let texts: Vec<String> = fields.to_toml_lines().iter().map(|line| strip_default_comment(line)).collect();
-    ctx.page.write_line(&format!("{name} = {{ {} }}", texts.join(", ")));
+    ctx.resolved_toml.write_line(&format!("{name} = {{ {} }}", texts.join(", ")));
     Some(ProbeSpec {
         initial_delay: values.span("initial_delay"),
         period: values.span("period"),
@@ -263,32 +268,34 @@ fn strip_default_comment(line: &str) -> String {
 }
 
 fn is_none_keyword(item: &Item<'_>) -> bool {
-    item.is_string() && item.string() == Some(NONE)
+    item.is_string() && item.string() == Some(FEATURE_DISABLED_KEYWORD)
 }
 
 fn read_pdb(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> Option<ParsedPdb> {
     if !item.is_given() || is_none_keyword(item) {
-        let comment = if item.is_given() { String::new() } else { format!("  # default: {NONE_SOURCE}") };
-        ctx.page.write_line(&format!("pdb = \"{NONE}\"{comment}"));
+        let comment =
+            if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
+        ctx.resolved_toml.write_line(&format!("pdb = \"{FEATURE_DISABLED_KEYWORD}\"{comment}"));
         return None;
     }
-    let mut reader = item.table_or(NONE)?;
+    let mut reader = item.table_or(FEATURE_DISABLED_KEYWORD)?;
     let demand = pdb::read_pdb(&mut reader);
     reader.finish();
     let demand = demand?;
-    ctx.page.write_table(&format!("[{header}.pdb]"), &demand.lines);
+    ctx.resolved_toml.write_table(&format!("[{header}.pdb]"), &demand.toml_lines);
     Some(demand)
 }
 
 fn read_volume(ctx: &mut ReadContext<'_>, header: &str, kind: WorkloadKind, item: &Item<'_>) -> Option<VolumeSpec> {
     if !item.is_given() || is_none_keyword(item) {
-        let comment = if item.is_given() { String::new() } else { format!("  # default: {NONE_SOURCE}") };
-        ctx.page.write_line(&format!("volume = \"{NONE}\"{comment}"));
+        let comment =
+            if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
+        ctx.resolved_toml.write_line(&format!("volume = \"{FEATURE_DISABLED_KEYWORD}\"{comment}"));
         return None;
     }
-    let fields = TableValues::read_rejecting_unknown_keys(&VOLUME, item.table_or(NONE)?);
+    let fields = TableValues::read_rejecting_unknown_keys(&VOLUME_TABLE, item.table_or(FEATURE_DISABLED_KEYWORD)?);
     let texts: Vec<String> = fields.to_toml_lines().iter().map(|line| strip_default_comment(line)).collect();
-    ctx.page.write_line(&format!("volume = {{ {} }}", texts.join(", ")));
+    ctx.resolved_toml.write_line(&format!("volume = {{ {} }}", texts.join(", ")));
     if matches!(kind, WorkloadKind::DaemonSet { .. }) {
         let message = format!(
             "`{header}.volume`: a DaemonSet cannot have a volume, because its pods on different nodes cannot share a \
@@ -318,21 +325,24 @@ fn read_load_balancer(
     if has_l2_announcement {
         return Some(read_l2_load_balancer(ctx, header, item));
     }
-    let chosen = SERVICE_BALANCERS
+    let chosen = SERVICE_LOAD_BALANCER_PRESETS
         .read_with_default(item, ctx.cloud.map(|cloud| cloud.default_balancer_preset(has_local_traffic_policy(item))));
     ctx.record_default_preset("load balancers for Services", &chosen);
-    ctx.page.write_table(&format!("[{header}.load_balancer]"), &chosen.to_toml_lines());
+    ctx.resolved_toml.write_table(&format!("[{header}.load_balancer]"), &chosen.to_toml_lines());
     Some(build_balancer_spec(&chosen.fields.values))
 }
 
 /// Reads the `load_balancer` of a Service whose address a node announces. Only its traffic policy applies.
 fn read_l2_load_balancer(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> ServiceBalancerSpec {
     let source = "rollproof's choice: an announced address has no load balancer in front of it";
-    let chosen = SERVICE_BALANCERS.read_with_default(item, Some((GENERIC.entry.name, source)));
-    ctx.page.write_table(&format!("[{header}.load_balancer]"), &chosen.to_toml_lines());
+    let chosen =
+        SERVICE_LOAD_BALANCER_PRESETS.read_with_default(item, Some((GENERIC_LB_PRESET_TABLE.entry.name, source)));
+    ctx.resolved_toml.write_table(&format!("[{header}.load_balancer]"), &chosen.to_toml_lines());
     let given = build_balancer_spec(&chosen.fields.values);
-    let neutral =
-        ServiceBalancerSpec { policy: given.policy, ..build_balancer_spec(&TableValues::defaults(&GENERIC).values) };
+    let neutral = ServiceBalancerSpec {
+        policy: given.policy,
+        ..build_balancer_spec(&TableValues::defaults(&GENERIC_LB_PRESET_TABLE).values)
+    };
     if given != neutral {
         let message = format!("`{header}.load_balancer` describes a load balancer, but `l2_announcement` replaces it");
         let help = "keep only `external_traffic_policy` in `load_balancer`, or set `l2_announcement = \"none\"`";
@@ -402,10 +412,10 @@ fn read_rollout(
     ctx: &mut ReadContext<'_>,
     header: &str,
     kind: WorkloadKind,
-    keeper: Keeper,
+    pod_owner: Keeper,
     item: &Item<'_>,
 ) -> RolloutSpec {
-    if keeper != Keeper::Controller {
+    if pod_owner != Keeper::Controller {
         if item.is_given() {
             let message = format!("`{header}.rollout` is not allowed: bare pods and Jobs have no update strategy");
             ctx.problems.report(Problem::error(code::VALUE, message, item.place()));
@@ -413,12 +423,12 @@ fn read_rollout(
         return RolloutSpec::DEFAULT;
     }
     let section = match kind {
-        WorkloadKind::Deployment => &ROLLOUT,
-        WorkloadKind::StatefulSet { .. } => &STATEFUL_ROLLOUT,
-        WorkloadKind::DaemonSet { .. } => &DAEMON_ROLLOUT,
+        WorkloadKind::Deployment => &DEPLOYMENT_ROLLOUT_TABLE,
+        WorkloadKind::StatefulSet { .. } => &STATEFUL_SET_ROLLOUT_TABLE,
+        WorkloadKind::DaemonSet { .. } => &DAEMON_SET_ROLLOUT_TABLE,
     };
     let fields = TableValues::read_or_defaults(section, item);
-    ctx.page.write_table(&format!("[{header}.rollout]"), &fields.to_toml_lines());
+    ctx.resolved_toml.write_table(&format!("[{header}.rollout]"), &fields.to_toml_lines());
     let values = &fields.values;
     let common = RolloutSpec {
         kind: match values.choice("type") {
@@ -457,8 +467,8 @@ fn read_proxy_settings(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>)
     if !item.is_given() || is_none_keyword(item) {
         return None;
     }
-    let chosen = ROUTERS.read(item);
-    ctx.page.write_table(&format!("[{header}.router]"), &chosen.to_toml_lines());
+    let chosen = INGRESS_CONTROLLER_PRESETS.read(item);
+    ctx.resolved_toml.write_table(&format!("[{header}.router]"), &chosen.to_toml_lines());
     let values = &chosen.fields.values;
     Some(RouterSpec {
         sync_gap: values.span("sync_gap"),
@@ -508,7 +518,7 @@ fn build_workload_spec(name: String, fields: &TableValues) -> AppSpec {
         replicas: values.count("replicas") as u32,
         critical: values.flag("critical"),
         priority: match values.flag("critical") {
-            true => (values.count("priority") as u32).max(CLUSTER_CRITICAL),
+            true => (values.count("priority") as u32).max(SYSTEM_CLUSTER_CRITICAL_PRIORITY),
             false => values.count("priority") as u32,
         },
         pool: None,
@@ -534,8 +544,8 @@ fn build_workload_spec(name: String, fields: &TableValues) -> AppSpec {
         image_pull: values.dist("image_pull"),
         host_port: values.flag("host_port") || values.flag("host_network"),
         host_network: values.flag("host_network"),
-        is_kube_proxy: matches!(values.choice("addon"), "kube-proxy" | CNI_PROXY_ADDON),
-        is_cni: matches!(values.choice("addon"), "cni" | CNI_PROXY_ADDON),
+        is_kube_proxy: matches!(values.choice("addon"), "kube-proxy" | CNI_PROXY_ADDON_NAME),
+        is_cni: matches!(values.choice("addon"), "cni" | CNI_PROXY_ADDON_NAME),
         volume: None,
         local_data: values.flag("local_data"),
         rollout: RolloutSpec::DEFAULT,

@@ -4,8 +4,8 @@ use crate::base::Span;
 use crate::config::quantity::LONGEST;
 use crate::config::{Kind, Resource, Setting};
 use crate::scenario::settings::record::{
-    POD_WARN_BELOW, bool_setting, count_setting, dist_setting, estimate, period_setting, resource_setting, setting,
-    settings_table_entry, span_setting,
+    POD_REQUEST_MISSING_UNIT_THRESHOLD, bool_setting, count_setting, distribution_setting, duration_setting, estimate,
+    nonzero_duration_setting, resource_setting, settings_table_entry, unitless_setting,
 };
 use crate::scenario::settings::section::{OptionalSetting, PresetCatalog, TableDefinition};
 
@@ -13,12 +13,17 @@ const APPS_SOURCE: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
 const CORE_SOURCE: &str = "kubernetes pkg/apis/core/v1/defaults.go";
 
 /// The top-level settings of `[app.NAME]`.
-pub(crate) static APP: TableDefinition = TableDefinition {
-    entry: &settings_table_entry("app", "A workload and its Service.", &APP_SETTINGS, &[APPS_SOURCE, CORE_SOURCE]),
-    optionals: &[&POOL, &CONCURRENCY, &LATENCY_BUSY, &RESTART_AT],
+pub(crate) static WORKLOAD_TABLE: TableDefinition = TableDefinition {
+    entry: &settings_table_entry("app", "A workload and its Service.", &WORKLOAD_SETTINGS, &[APPS_SOURCE, CORE_SOURCE]),
+    optionals: &[
+        &OPTIONAL_ELIGIBLE_NODE_POOLS,
+        &OPTIONAL_POD_CONCURRENCY_LIMIT,
+        &OPTIONAL_LATENCY_WHEN_BUSY,
+        &OPTIONAL_ROLLOUT_RESTART_TIME,
+    ],
 };
-static APP_SETTINGS: [Setting; 26] = [
-    setting(
+static WORKLOAD_SETTINGS: [Setting; 26] = [
+    unitless_setting(
         "kind",
         Kind::Choice(&["Deployment", "StatefulSet", "DaemonSet", "Pod", "Job"]),
         "\"Deployment\"",
@@ -35,7 +40,7 @@ static APP_SETTINGS: [Setting; 26] = [
         "Number of pods (spec.replicas); at most 3,000,000 across all workloads. Ignored for a DaemonSet.",
         APPS_SOURCE,
     ),
-    setting(
+    unitless_setting(
         "pod_management",
         Kind::Choice(&["OrderedReady", "Parallel"]),
         "\"OrderedReady\"",
@@ -76,7 +81,7 @@ static APP_SETTINGS: [Setting; 26] = [
     resource_setting(
         "cpu",
         Resource::Cpu,
-        POD_WARN_BELOW,
+        POD_REQUEST_MISSING_UNIT_THRESHOLD,
         0..=1_000_000,
         "100",
         "CPU request of each pod (resources.requests.cpu).",
@@ -85,13 +90,13 @@ static APP_SETTINGS: [Setting; 26] = [
     resource_setting(
         "memory",
         Resource::Memory,
-        POD_WARN_BELOW,
+        POD_REQUEST_MISSING_UNIT_THRESHOLD,
         0..=100_000_000,
         "200",
         "Memory request of each pod (resources.requests.memory).",
         "kubernetes pkg/scheduler/util/non_zero.go: the value that scoring assumes for a pod without a memory request",
     ),
-    setting(
+    unitless_setting(
         "spread",
         Kind::Choice(&["default", "none", "together", "hosts", "zones", "one-per-host"]),
         "\"default\"",
@@ -110,7 +115,7 @@ static APP_SETTINGS: [Setting; 26] = [
         "maxSkew of the topology spread constraint, when `spread` is \"hosts\" or \"zones\".",
         "rollproof's choice: maxSkew is 1, the strictest value, because it has no default in Kubernetes",
     ),
-    setting(
+    unitless_setting(
         "node_taints_policy",
         Kind::Choice(&["Ignore", "Honor"]),
         "\"Ignore\"",
@@ -119,13 +124,13 @@ static APP_SETTINGS: [Setting; 26] = [
          node to `max_skew` pods.",
         "kubernetes pkg/scheduler/framework/plugins/podtopologyspread/common.go",
     ),
-    span_setting(
+    duration_setting(
         "pre_stop",
         "\"0s\"",
         "How long the preStop hook sleeps before the container receives SIGTERM; 0s means no hook.",
         "kubernetes: no preStop hook by default",
     ),
-    setting(
+    unitless_setting(
         "pre_stop_kind",
         Kind::Choice(&["exec", "sleep"]),
         "\"exec\"",
@@ -133,13 +138,13 @@ static APP_SETTINGS: [Setting; 26] = [
          built-in sleep action (Kubernetes 1.30 and later).",
         "kubernetes: exec hooks work in all versions; the sleep action is KEP-3960",
     ),
-    span_setting(
+    duration_setting(
         "grace",
         "\"30s\"",
         "Time that a pod has to shut down, including its preStop hook, before SIGKILL (terminationGracePeriodSeconds).",
         CORE_SOURCE,
     ),
-    setting(
+    unitless_setting(
         "on_sigterm",
         Kind::Choice(&["exit", "close-idle", "drain", "ignore"]),
         "\"exit\"",
@@ -155,25 +160,25 @@ static APP_SETTINGS: [Setting; 26] = [
          keeps serving. Routing that depends on readiness then stops sending traffic to the pod.",
         "kubernetes: the application decides the probe result; Envoy and some frameworks fail it at shutdown",
     ),
-    dist_setting(
+    distribution_setting(
         "reaction",
         "{ uniform = [\"1ms\", \"10ms\"] }",
         "Delay between SIGTERM and the moment the process starts to handle it.",
         estimate!("a process reacts to SIGTERM in the time that it takes to wake up a thread"),
     ),
-    dist_setting(
+    distribution_setting(
         "start_up",
         "{ uniform = [\"500ms\", \"2s\"] }",
         "Time from the start of the container's process until it accepts connections.",
         estimate!("a small web server typically starts listening within 2 s"),
     ),
-    dist_setting(
+    distribution_setting(
         "image_pull",
         "{ uniform = [\"2s\", \"6s\"] }",
         "Time to pull the container image on a node that does not have it cached.",
         estimate!("pulling a 200 MB image runs at 50 to 100 MB/s, plus 1 to 2 s of overhead"),
     ),
-    setting(
+    unitless_setting(
         "service",
         Kind::Choice(&["ClusterIP", "LoadBalancer"]),
         "\"ClusterIP\"",
@@ -181,7 +186,7 @@ static APP_SETTINGS: [Setting; 26] = [
          external load balancer.",
         CORE_SOURCE,
     ),
-    setting(
+    unitless_setting(
         "addon",
         Kind::Choice(&["none", "kube-proxy", "cni", "cni-proxy", "dns"]),
         "\"none\"",
@@ -206,25 +211,30 @@ static APP_SETTINGS: [Setting; 26] = [
          network is ready.",
         CORE_SOURCE,
     ),
-    dist_setting(
+    distribution_setting(
         "latency",
         "{ lognormal = { median = \"5ms\", p99 = \"20ms\" } }",
         "Time that a pod takes to process one request.",
         estimate!("request latency is that of a small web server; rollproof's measurements on real clusters used 5 ms"),
     ),
-    span_setting(
+    duration_setting(
         "warm_up",
         "\"0s\"",
         "Warm-up period after a pod starts listening, during which requests take twice as long.",
         "rollproof's choice: pods have no warm-up period unless the scenario sets one",
     ),
 ];
-static POOL: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry("pool", OptionalSetting::ABOUT, &POOL_SETTING, &["kubernetes: nodeSelector"]),
-    word: "any",
-    absent: true,
+static OPTIONAL_ELIGIBLE_NODE_POOLS: OptionalSetting = OptionalSetting {
+    entry: settings_table_entry(
+        "pool",
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &ELIGIBLE_NODE_POOLS_SETTING,
+        &["kubernetes: nodeSelector"],
+    ),
+    disabling_keyword: "any",
+    is_unset_by_default: true,
 };
-static POOL_SETTING: [Setting; 1] = [setting(
+static ELIGIBLE_NODE_POOLS_SETTING: [Setting; 1] = [unitless_setting(
     "pool",
     Kind::Names,
     "\"workers\"",
@@ -232,12 +242,17 @@ static POOL_SETTING: [Setting; 1] = [setting(
      true`.",
     "kubernetes: a pod without a nodeSelector can run on any node",
 )];
-static CONCURRENCY: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry("concurrency", OptionalSetting::ABOUT, &CONCURRENCY_SETTING, &["rollproof"]),
-    word: "none",
-    absent: true,
+static OPTIONAL_POD_CONCURRENCY_LIMIT: OptionalSetting = OptionalSetting {
+    entry: settings_table_entry(
+        "concurrency",
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &POD_CONCURRENCY_LIMIT_SETTING,
+        &["rollproof"],
+    ),
+    disabling_keyword: "none",
+    is_unset_by_default: true,
 };
-static CONCURRENCY_SETTING: [Setting; 1] = [count_setting(
+static POD_CONCURRENCY_LIMIT_SETTING: [Setting; 1] = [count_setting(
     "concurrency",
     "requests",
     1..=1_000_000,
@@ -246,12 +261,17 @@ static CONCURRENCY_SETTING: [Setting; 1] = [count_setting(
      limit.",
     "Go net/http: one goroutine per connection, with no limit",
 )];
-static LATENCY_BUSY: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry("latency-busy", OptionalSetting::ABOUT, &LATENCY_BUSY_SETTING, &["Linux sched(7)"]),
-    word: "none",
-    absent: true,
+static OPTIONAL_LATENCY_WHEN_BUSY: OptionalSetting = OptionalSetting {
+    entry: settings_table_entry(
+        "latency-busy",
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &LATENCY_WHEN_BUSY_SETTING,
+        &["Linux sched(7)"],
+    ),
+    disabling_keyword: "none",
+    is_unset_by_default: true,
 };
-static LATENCY_BUSY_SETTING: [Setting; 1] = [dist_setting(
+static LATENCY_WHEN_BUSY_SETTING: [Setting; 1] = [distribution_setting(
     "latency_busy",
     "{ uniform = [\"10ms\", \"50ms\"] }",
     "Time to process a request while the container runtime on any node is creating, starting, stopping or cleaning \
@@ -259,17 +279,17 @@ static LATENCY_BUSY_SETTING: [Setting; 1] = [dist_setting(
     "Linux sched(7): a runnable thread waits for other threads on its CPU; nodes have dedicated CPUs unless this is \
      set",
 )];
-static RESTART_AT: OptionalSetting = OptionalSetting {
+static OPTIONAL_ROLLOUT_RESTART_TIME: OptionalSetting = OptionalSetting {
     entry: settings_table_entry(
         "restart-at",
-        OptionalSetting::ABOUT,
-        &RESTART_AT_SETTING,
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &ROLLOUT_RESTART_TIME_SETTING,
         &["kubectl rollout restart"],
     ),
-    word: "never",
-    absent: true,
+    disabling_keyword: "never",
+    is_unset_by_default: true,
 };
-static RESTART_AT_SETTING: [Setting; 1] = [span_setting(
+static ROLLOUT_RESTART_TIME_SETTING: [Setting; 1] = [duration_setting(
     "restart_at",
     "\"1m\"",
     "Time, from the start of the run, at which the workload gets a new pod template, as with `kubectl rollout \
@@ -278,7 +298,7 @@ static RESTART_AT_SETTING: [Setting; 1] = [span_setting(
 )];
 
 /// The settings of a workload's `readiness`, `liveness` and `startup` probes.
-pub(crate) static PROBE: TableDefinition = TableDefinition {
+pub(crate) static CONTAINER_PROBE_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "probe",
         "A readiness, liveness or startup probe that the kubelet runs.",
@@ -287,18 +307,24 @@ pub(crate) static PROBE: TableDefinition = TableDefinition {
     ),
     optionals: &[],
 };
-const AT_LEAST_ONE_SECOND: Kind = Kind::Duration { min: Span::secs(1), max: LONGEST };
+const DURATION_OF_AT_LEAST_ONE_SECOND: Kind = Kind::Duration { min: Span::secs(1), max: LONGEST };
 static PROBE_SETTINGS: [Setting; 5] = [
-    span_setting(
+    duration_setting(
         "initial_delay",
         "\"0s\"",
         "Delay between the container's start and the first probe (initialDelaySeconds).",
         CORE_SOURCE,
     ),
-    setting("period", AT_LEAST_ONE_SECOND, "\"10s\"", "Interval between probes (periodSeconds).", CORE_SOURCE),
-    setting(
+    unitless_setting(
+        "period",
+        DURATION_OF_AT_LEAST_ONE_SECOND,
+        "\"10s\"",
+        "Interval between probes (periodSeconds).",
+        CORE_SOURCE,
+    ),
+    unitless_setting(
         "timeout",
-        AT_LEAST_ONE_SECOND,
+        DURATION_OF_AT_LEAST_ONE_SECOND,
         "\"1s\"",
         "Time after which an unanswered probe counts as failed (timeoutSeconds).",
         CORE_SOURCE,
@@ -321,10 +347,11 @@ static PROBE_SETTINGS: [Setting; 5] = [
     ),
 ];
 /// The source cited when a workload defaults to having no probe, PodDisruptionBudget, HPA or volume.
-pub(crate) const NONE_SOURCE: &str = "kubernetes: a workload has this feature only if its manifests define it";
+pub(crate) const FEATURE_ABSENT_BY_DEFAULT_SOURCE: &str =
+    "kubernetes: a workload has this feature only if its manifests define it";
 
 /// The settings of `[app.NAME.volume]`.
-pub(crate) static VOLUME: TableDefinition = TableDefinition {
+pub(crate) static VOLUME_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "volume",
         "A ReadWriteOnce PersistentVolume: one per pod of a StatefulSet, or one shared by all pods of a Deployment.",
@@ -334,7 +361,7 @@ pub(crate) static VOLUME: TableDefinition = TableDefinition {
     optionals: &[],
 };
 static VOLUME_SETTINGS: [Setting; 3] = [
-    setting(
+    unitless_setting(
         "binds",
         Kind::Choice(&["zone", "node"]),
         "\"zone\"",
@@ -342,13 +369,13 @@ static VOLUME_SETTINGS: [Setting; 3] = [
          PersistentVolume, which is lost when its node is replaced or wiped.",
         "kubernetes: the node affinity that cloud provisioners set on a PersistentVolume",
     ),
-    dist_setting(
+    distribution_setting(
         "attach",
         "{ lognormal = { median = \"8s\", p99 = \"40s\" } }",
         "Time to attach the volume to a node and mount it.",
         estimate!("cloud block volumes usually attach in a few seconds, occasionally in 30 s"),
     ),
-    dist_setting(
+    distribution_setting(
         "detach",
         "{ lognormal = { median = \"5s\", p99 = \"30s\" } }",
         "Time to detach the volume, after which another node can attach it.",
@@ -356,7 +383,7 @@ static VOLUME_SETTINGS: [Setting; 3] = [
     ),
 ];
 /// The settings of `[app.NAME.sidecar]`.
-pub(crate) static SIDECAR: TableDefinition = TableDefinition {
+pub(crate) static SIDECAR_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "sidecar",
         "A sidecar container that the workload's requests pass through, such as a service mesh proxy.",
@@ -374,13 +401,13 @@ static SIDECAR_SETTINGS: [Setting; 3] = [
          using its own preStop hook.",
         "KEP-753: most service meshes run their sidecars as regular containers",
     ),
-    span_setting(
+    duration_setting(
         "pre_stop",
         "\"0s\"",
         "How long the sidecar's own preStop hook sleeps; 0s means no hook.",
         "kubernetes: no preStop hook by default",
     ),
-    setting(
+    unitless_setting(
         "on_sigterm",
         Kind::Choice(&["exit", "close-idle", "drain"]),
         "\"close-idle\"",
@@ -390,14 +417,14 @@ static SIDECAR_SETTINGS: [Setting; 3] = [
 ];
 
 /// The settings of `[app.NAME.hpa]`.
-pub(crate) static HPA: TableDefinition = TableDefinition {
+pub(crate) static HPA_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "hpa",
         "A HorizontalPodAutoscaler (HPA) for the workload.",
         &HPA_SETTINGS,
         &[HPA_SOURCE, "metrics-server README.md"],
     ),
-    optionals: &[&HPA_TARGET, &HPA_METRICS],
+    optionals: &[&OPTIONAL_HPA_TARGET_RATE, &OPTIONAL_HPA_METRICS_SERVER],
 };
 const HPA_SOURCE: &str = "kubernetes pkg/apis/autoscaling/v2/defaults.go";
 static HPA_SETTINGS: [Setting; 4] = [
@@ -417,38 +444,43 @@ static HPA_SETTINGS: [Setting; 4] = [
         "Highest number of replicas that the HPA scales up to (maxReplicas).",
         "rollproof's choice: an HPA scales up to 10 replicas, because maxReplicas has no default in Kubernetes",
     ),
-    setting(
+    unitless_setting(
         "target_cpu",
         Kind::Ratio,
         "0.8",
         "The HPA's target CPU usage, as a fraction of each pod's CPU request (averageUtilization).",
         HPA_SOURCE,
     ),
-    period_setting(
+    nonzero_duration_setting(
         "cpu_time",
         "\"5ms\"",
         "CPU time that one request consumes. With `target_cpu`, it determines the HPA's target request rate per pod.",
         estimate!("a request uses as much CPU time as a small web server takes to answer it"),
     ),
 ];
-static HPA_TARGET: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry("target", OptionalSetting::ABOUT, &HPA_TARGET_SETTING, &[HPA_SOURCE]),
-    word: "cpu",
-    absent: true,
+static OPTIONAL_HPA_TARGET_RATE: OptionalSetting = OptionalSetting {
+    entry: settings_table_entry("target", OptionalSetting::PLACEHOLDER_DESCRIPTION, &HPA_TARGET_SETTING, &[HPA_SOURCE]),
+    disabling_keyword: "cpu",
+    is_unset_by_default: true,
 };
-static HPA_TARGET_SETTING: [Setting; 1] = [setting(
+static HPA_TARGET_SETTING: [Setting; 1] = [unitless_setting(
     "target",
     Kind::Rate,
     "100",
     "The HPA's target in requests per second per pod (averageValue). `cpu` uses `target_cpu` instead.",
     "kubernetes: a per-pod request rate is a custom metric and needs a metrics adapter",
 )];
-static HPA_METRICS: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry("metrics", OptionalSetting::ABOUT, &HPA_METRICS_SETTING, &["metrics-server README.md"]),
-    word: "always",
-    absent: true,
+static OPTIONAL_HPA_METRICS_SERVER: OptionalSetting = OptionalSetting {
+    entry: settings_table_entry(
+        "metrics",
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &HPA_METRICS_SERVER_SETTING,
+        &["metrics-server README.md"],
+    ),
+    disabling_keyword: "always",
+    is_unset_by_default: true,
 };
-static HPA_METRICS_SETTING: [Setting; 1] = [setting(
+static HPA_METRICS_SERVER_SETTING: [Setting; 1] = [unitless_setting(
     "metrics",
     Kind::Text,
     "\"metrics-server\"",
@@ -458,77 +490,83 @@ static HPA_METRICS_SETTING: [Setting; 1] = [setting(
 )];
 
 /// The ingress controller presets for `[app.NAME.router]`.
-pub(crate) static ROUTERS: PresetCatalog = PresetCatalog {
-    about: "Makes the workload an ingress controller, which watches EndpointSlices and routes directly to backend \
+pub(crate) static INGRESS_CONTROLLER_PRESETS: PresetCatalog = PresetCatalog {
+    description: "Makes the workload an ingress controller, which watches EndpointSlices and routes directly to backend \
         pods.",
-    all: &[&NGINX, &ENVOY],
+    presets: &[&INGRESS_NGINX_PRESET_TABLE, &ENVOY_PRESET_TABLE],
     source: "rollproof's choice: the default ingress controller is ingress-nginx, because it is the most common",
 };
-static NGINX: TableDefinition = TableDefinition {
+static INGRESS_NGINX_PRESET_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "nginx",
         "The ingress-nginx controller.",
         &NGINX_SETTINGS,
-        &[NGINX_FLAGS, NGINX_CONFIG, NGINX_LUA],
+        &[NGINX_FLAGS_SOURCE, NGINX_CONFIGMAP_DOCS_SOURCE, NGINX_LUA_BALANCER_SOURCE],
     ),
     optionals: &[],
 };
-static ENVOY: TableDefinition = TableDefinition {
+static ENVOY_PRESET_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "envoy",
         "Envoy, with endpoint updates pushed by its control plane.",
         &ENVOY_SETTINGS,
-        &[ENVOY_DOCS],
+        &[ENVOY_DOCS_SOURCE],
     ),
     optionals: &[],
 };
-const NGINX_FLAGS: &str = "ingress-nginx pkg/flags/flags.go: --sync-rate-limit 0.3";
-const NGINX_LUA: &str = "ingress-nginx rootfs/etc/nginx/lua/balancer.lua: BACKENDS_SYNC_INTERVAL 1";
-const NGINX_CONFIG: &str = "ingress-nginx docs/user-guide/nginx-configuration/configmap.md";
-const ENVOY_DOCS: &str =
+const NGINX_FLAGS_SOURCE: &str = "ingress-nginx pkg/flags/flags.go: --sync-rate-limit 0.3";
+const NGINX_LUA_BALANCER_SOURCE: &str = "ingress-nginx rootfs/etc/nginx/lua/balancer.lua: BACKENDS_SYNC_INTERVAL 1";
+const NGINX_CONFIGMAP_DOCS_SOURCE: &str = "ingress-nginx docs/user-guide/nginx-configuration/configmap.md";
+const ENVOY_DOCS_SOURCE: &str =
     "Envoy docs: EDS updates are applied as they arrive; no retries unless a route configures them";
-const SYNC_GAP_HELP: &str = "Minimum interval between the ingress controller's endpoint syncs; 0s means no limit.";
-const APPLY_HELP: &str =
+const ENDPOINT_SYNC_INTERVAL_HELP: &str =
+    "Minimum interval between the ingress controller's endpoint syncs; 0s means no limit.";
+const ENDPOINT_APPLY_DELAY_HELP: &str =
     "Time from the start of an endpoint sync until the ingress controller routes to the new endpoints.";
-const NEXT_TRIES_HELP: &str = "Number of other backend pods to try when a pod is unreachable or, for idempotent \
+const UPSTREAM_RETRY_COUNT_HELP: &str = "Number of other backend pods to try when a pod is unreachable or, for idempotent \
     requests, fails mid-request (proxy_next_upstream error timeout).";
 const CONNECT_TIMEOUT_HELP: &str = "Timeout for the ingress controller's connection attempt to a backend pod.";
 const KEEP_ALIVE_HELP: &str = "Whether the ingress controller uses keep-alive connections to backend pods.";
 static NGINX_SETTINGS: [Setting; 5] = [
-    span_setting("sync_gap", "\"3333ms\"", SYNC_GAP_HELP, NGINX_FLAGS),
-    dist_setting("apply", "{ uniform = [\"0s\", \"1s\"] }", APPLY_HELP, NGINX_LUA),
-    count_setting("next_tries", "tries", 0..=100, "2", NEXT_TRIES_HELP, NGINX_CONFIG),
-    period_setting("connect_timeout", "\"5s\"", CONNECT_TIMEOUT_HELP, NGINX_CONFIG),
-    bool_setting("keeps", "true", KEEP_ALIVE_HELP, NGINX_CONFIG),
+    duration_setting("sync_gap", "\"3333ms\"", ENDPOINT_SYNC_INTERVAL_HELP, NGINX_FLAGS_SOURCE),
+    distribution_setting(
+        "apply",
+        "{ uniform = [\"0s\", \"1s\"] }",
+        ENDPOINT_APPLY_DELAY_HELP,
+        NGINX_LUA_BALANCER_SOURCE,
+    ),
+    count_setting("next_tries", "tries", 0..=100, "2", UPSTREAM_RETRY_COUNT_HELP, NGINX_CONFIGMAP_DOCS_SOURCE),
+    nonzero_duration_setting("connect_timeout", "\"5s\"", CONNECT_TIMEOUT_HELP, NGINX_CONFIGMAP_DOCS_SOURCE),
+    bool_setting("keeps", "true", KEEP_ALIVE_HELP, NGINX_CONFIGMAP_DOCS_SOURCE),
 ];
 static ENVOY_SETTINGS: [Setting; 5] = [
-    span_setting("sync_gap", "\"0s\"", SYNC_GAP_HELP, ENVOY_DOCS),
-    dist_setting("apply", "\"100ms\"", APPLY_HELP, "Istio: PILOT_DEBOUNCE_AFTER 100ms"),
-    count_setting("next_tries", "tries", 0..=100, "0", NEXT_TRIES_HELP, ENVOY_DOCS),
-    period_setting("connect_timeout", "\"5s\"", CONNECT_TIMEOUT_HELP, "Envoy cluster.connect_timeout: 5s"),
-    bool_setting("keeps", "true", KEEP_ALIVE_HELP, ENVOY_DOCS),
+    duration_setting("sync_gap", "\"0s\"", ENDPOINT_SYNC_INTERVAL_HELP, ENVOY_DOCS_SOURCE),
+    distribution_setting("apply", "\"100ms\"", ENDPOINT_APPLY_DELAY_HELP, "Istio: PILOT_DEBOUNCE_AFTER 100ms"),
+    count_setting("next_tries", "tries", 0..=100, "0", UPSTREAM_RETRY_COUNT_HELP, ENVOY_DOCS_SOURCE),
+    nonzero_duration_setting("connect_timeout", "\"5s\"", CONNECT_TIMEOUT_HELP, "Envoy cluster.connect_timeout: 5s"),
+    bool_setting("keeps", "true", KEEP_ALIVE_HELP, ENVOY_DOCS_SOURCE),
 ];
 
 /// The settings of `[app.NAME.flaw]`: defects of a workload's new version.
-pub(crate) static FLAW: TableDefinition = TableDefinition {
+pub(crate) static RELEASE_DEFECT_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "flaw",
         "Defects to simulate in each new version (pod template) of the workload.",
-        &FLAW_SETTINGS,
+        &RELEASE_DEFECT_SETTINGS,
         &[NO_DEFECTS_SOURCE],
     ),
     optionals: &[],
 };
 const NO_DEFECTS_SOURCE: &str =
     "rollproof's choice: a workload's new version has no defects unless the scenario sets them";
-static FLAW_SETTINGS: [Setting; 3] = [
+static RELEASE_DEFECT_SETTINGS: [Setting; 3] = [
     bool_setting(
         "never_ready",
         "false",
         "Whether the new version never opens its port, so that its pods never pass a readiness probe.",
         NO_DEFECTS_SOURCE,
     ),
-    setting(
+    unitless_setting(
         "errors",
         Kind::Ratio,
         "0",
@@ -546,7 +584,7 @@ static FLAW_SETTINGS: [Setting; 3] = [
 ];
 
 /// The settings of a PodDisruptionBudget (`pdb` or `[[budget]]`), except `min_available` and `max_unavailable`.
-pub(crate) static PDB: TableDefinition = TableDefinition {
+pub(crate) static PDB_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "pdb",
         "A PodDisruptionBudget (PDB). Set either `min_available` or `max_unavailable`.",
@@ -555,7 +593,7 @@ pub(crate) static PDB: TableDefinition = TableDefinition {
     ),
     optionals: &[],
 };
-static PDB_SETTINGS: [Setting; 1] = [setting(
+static PDB_SETTINGS: [Setting; 1] = [unitless_setting(
     "unhealthy_pod_eviction",
     Kind::Choice(&["IfHealthyBudget", "AlwaysAllow"]),
     "\"IfHealthyBudget\"",

@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use serde_json::{Value as Json, json};
 
 use super::app::ParsedApp;
-use super::network_records::{ADDRESS_CACHE, ANNOUNCEMENTS, DNS_QUERIES, LAMEDUCK};
+use super::network_records::{
+    CLIENT_ADDRESS_CACHE_TABLE, DNS_QUERIES_TABLE, L2_ANNOUNCEMENT_PRESETS, LAMEDUCK_PERIOD_TABLE,
+};
 use crate::base::Id;
 use crate::config::{Diagnostics, Item, Place as Location, Problem, Reader, code};
 use crate::scenario::context::ReadContext;
@@ -18,11 +20,11 @@ use crate::world::spec::{
 };
 
 /// The `addon` of a workload that serves cluster DNS.
-const DNS_ADDON: &str = "dns";
+const DNS_ADDON_NAME: &str = "dns";
 /// The `addon` of a CNI plugin that also replaces kube-proxy.
-pub(super) const CNI_PROXY_ADDON: &str = "cni-proxy";
-pub(crate) const ANNOUNCEMENT_KEY: &str = "l2_announcement";
-pub(crate) const SPEAKER_KEY: &str = "l2_speaker";
+pub(super) const CNI_PROXY_ADDON_NAME: &str = "cni-proxy";
+pub(crate) const L2_ANNOUNCEMENT_KEY: &str = "l2_announcement";
+pub(crate) const L2_SPEAKER_KEY: &str = "l2_speaker";
 
 /// The networking keys of one `[app.NAME]` table.
 pub(crate) struct ParsedWorkloadNetwork<'a> {
@@ -33,22 +35,23 @@ pub(crate) struct ParsedWorkloadNetwork<'a> {
 }
 
 impl<'a> ParsedWorkloadNetwork<'a> {
-    /// Reads the keys that the resolved scenario shows before the workload's nested tables.
+    /// Reads a workload's networking keys, and writes its `lameduck` settings to the resolved scenario before any
+    /// nested table.
     pub(super) fn read(ctx: &mut ReadContext<'_>, reader: &mut Reader<'a>) -> ParsedWorkloadNetwork<'a> {
-        let fields = TableValues::read(&LAMEDUCK, reader);
+        let fields = TableValues::read(&LAMEDUCK_PERIOD_TABLE, reader);
         let duration = fields.values.span("lameduck");
         let fails_readiness = fields.values.flag("lameduck_fails_readiness");
         if fields.location_if_set("lameduck").is_some() {
-            ctx.page.write_lines(&fields.to_toml_lines());
+            ctx.resolved_toml.write_lines(&fields.to_toml_lines());
         } else if let Some(place) = fields.location_if_set("lameduck_fails_readiness") {
             let message = "`lameduck_fails_readiness` has no effect without `lameduck`";
             ctx.problems.report(Problem::warning(code::VALUE, message, place));
         }
-        let speaker = reader.optional(SPEAKER_KEY);
-        ctx.page.write_key_if_set(SPEAKER_KEY, &speaker);
+        let speaker = reader.optional(L2_SPEAKER_KEY);
+        ctx.resolved_toml.write_key_if_set(L2_SPEAKER_KEY, &speaker);
         ParsedWorkloadNetwork {
             lameduck: (!duration.is_zero()).then_some(Lameduck { duration, fails_readiness }),
-            announcement_item: reader.optional(ANNOUNCEMENT_KEY),
+            announcement_item: reader.optional(L2_ANNOUNCEMENT_KEY),
             announcement: None,
             speaker,
         }
@@ -64,8 +67,8 @@ impl<'a> ParsedWorkloadNetwork<'a> {
         if !item.is_given() || item.is_string() && item.string() == Some("none") {
             return false;
         }
-        let chosen = ANNOUNCEMENTS.read(item);
-        ctx.page.write_table(&format!("[{header}.{ANNOUNCEMENT_KEY}]"), &chosen.to_toml_lines());
+        let chosen = L2_ANNOUNCEMENT_PRESETS.read(item);
+        ctx.resolved_toml.write_table(&format!("[{header}.{L2_ANNOUNCEMENT_KEY}]"), &chosen.to_toml_lines());
         let values = &chosen.fields.values;
         self.announcement = Some(L2Announcement {
             speaker: None,
@@ -76,7 +79,7 @@ impl<'a> ParsedWorkloadNetwork<'a> {
             },
             failover: values.dist("failover"),
             handover: values.dist("handover"),
-            follows_endpoints: values.flag("follows_endpoints"),
+            requires_local_endpoint: values.flag("follows_endpoints"),
             waits_for_network: values.flag("waits_for_network"),
             honors_exclude_label: values.flag("honors_exclude_label"),
         });
@@ -84,33 +87,37 @@ impl<'a> ParsedWorkloadNetwork<'a> {
     }
 }
 
-/// The unread `dns_queries` and `address_cache` of a client group.
+/// The `dns_queries` and `address_cache` keys of a client group, before they are parsed.
 pub(super) struct ClientAddressingItems<'a> {
-    queries: Item<'a>,
-    cache: Item<'a>,
+    dns_queries: Item<'a>,
+    address_cache: Item<'a>,
 }
 
 impl<'a> ClientAddressingItems<'a> {
     pub(super) fn take_from_client_table(reader: &mut Reader<'a>) -> ClientAddressingItems<'a> {
-        ClientAddressingItems { queries: reader.optional("dns_queries"), cache: reader.optional("address_cache") }
+        ClientAddressingItems {
+            dns_queries: reader.optional("dns_queries"),
+            address_cache: reader.optional("address_cache"),
+        }
     }
 
-    /// Reads the keys, and reports those that the rest of the `group` rules out.
+    /// Parses `dns_queries` and `address_cache`, and reports those that conflict with the other settings of `group`.
     pub(super) fn parse_addressing(&self, ctx: &mut ReadContext<'_>, group: &GroupSpec) -> Option<ClientAddressing> {
-        let queries = read_table_unless_none(ctx, &DNS_QUERIES, &self.queries).map(|fields| DnsQueries {
+        let queries = read_table_unless_none(ctx, &DNS_QUERIES_TABLE, &self.dns_queries).map(|fields| DnsQueries {
             reuses_ports: fields.values.choice("ports") == "reused",
             tolerates_stale_entries: fields.values.flag("tolerate_stale"),
         });
-        let cache = read_table_unless_none(ctx, &ADDRESS_CACHE, &self.cache).map(|fields| AddressCache {
-            refresh: match fields.values.choice("refresh") {
-                "periodic" => CacheRefresh::Periodic,
-                _ => CacheRefresh::OnDisconnect,
-            },
-            interval: fields.values.span("interval"),
-        });
+        let cache =
+            read_table_unless_none(ctx, &CLIENT_ADDRESS_CACHE_TABLE, &self.address_cache).map(|fields| AddressCache {
+                refresh: match fields.values.choice("refresh") {
+                    "periodic" => CacheRefresh::Periodic,
+                    _ => CacheRefresh::OnDisconnect,
+                },
+                interval: fields.values.span("interval"),
+            });
         let (addressing, item) = match (queries, cache) {
-            (Some(queries), _) => (ClientAddressing::DnsQueries(queries), &self.queries),
-            (None, Some(cache)) => (ClientAddressing::Cached(cache), &self.cache),
+            (Some(queries), _) => (ClientAddressing::DnsQueries(queries), &self.dns_queries),
+            (None, Some(cache)) => (ClientAddressing::Cached(cache), &self.address_cache),
             (None, None) => return None,
         };
         let conflict = if queries.is_some() && cache.is_some() {
@@ -138,7 +145,7 @@ fn read_table_unless_none(
         return None;
     }
     let fields = TableValues::read_rejecting_unknown_keys(section, item.table_or("none")?);
-    ctx.page.write_table(&format!("[{}]", item.path()), &fields.to_toml_lines());
+    ctx.resolved_toml.write_table(&format!("[{}]", item.path()), &fields.to_toml_lines());
     Some(fields)
 }
 
@@ -152,8 +159,8 @@ pub(crate) fn build_network_spec(
     for (index, app) in apps.iter().enumerate() {
         let id = AppId::from_index(index);
         match app.fields.values.choice("addon") {
-            DNS_ADDON => network.dns.push(id),
-            CNI_PROXY_ADDON => {
+            DNS_ADDON_NAME => network.dns_apps.push(id),
+            CNI_PROXY_ADDON_NAME => {
                 network.has_ebpf_proxy = true;
                 check_single_service_proxy(app, apps, problems);
             }
@@ -174,7 +181,7 @@ fn check_single_service_proxy(plugin: &ParsedApp<'_>, apps: &[ParsedApp<'_>], pr
     }
 }
 
-/// The workload's announcement, with its speaker resolved.
+/// The workload's layer 2 address announcement, with the name in `l2_speaker` resolved to a workload.
 fn resolve_l2_announcement(
     app: &ParsedApp<'_>,
     apps: &[ParsedApp<'_>],
@@ -185,7 +192,7 @@ fn resolve_l2_announcement(
         problems.report(Problem::error(code::VALUE, message, place).help(help));
     };
     if announcement.is_none() && item.is_given() {
-        let message = format!("`{}` has no effect without `{ANNOUNCEMENT_KEY}`", item.path());
+        let message = format!("`{}` has no effect without `{L2_ANNOUNCEMENT_KEY}`", item.path());
         problems.report(Problem::warning(code::VALUE, message, item.place()));
     }
     let announcement = (*announcement)?;

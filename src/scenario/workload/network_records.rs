@@ -2,24 +2,25 @@
 
 use crate::config::{Kind, Setting};
 use crate::scenario::settings::record::{
-    bool_setting, dist_setting, estimate, period_setting, setting, settings_table_entry, span_setting,
+    bool_setting, distribution_setting, duration_setting, estimate, nonzero_duration_setting, settings_table_entry,
+    unitless_setting,
 };
 use crate::scenario::settings::section::{PresetCatalog, TableDefinition};
 
-const COREDNS_HEALTH: &str = "coredns plugin/health/README.md";
+const COREDNS_HEALTH_PLUGIN_SOURCE: &str = "coredns plugin/health/README.md";
 
 /// The keys of `[app.NAME]` that delay a process's reaction to SIGTERM.
-pub(crate) static LAMEDUCK: TableDefinition = TableDefinition {
+pub(crate) static LAMEDUCK_PERIOD_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "lameduck",
         "A period after SIGTERM in which the process keeps serving.",
         &LAMEDUCK_SETTINGS,
-        &[COREDNS_HEALTH],
+        &[COREDNS_HEALTH_PLUGIN_SOURCE],
     ),
     optionals: &[],
 };
 static LAMEDUCK_SETTINGS: [Setting; 2] = [
-    span_setting(
+    duration_setting(
         "lameduck",
         "\"0s\"",
         "How long the process keeps serving after SIGTERM before `on_sigterm` applies, as with CoreDNS's `lameduck` or \
@@ -34,21 +35,21 @@ static LAMEDUCK_SETTINGS: [Setting; 2] = [
     ),
 ];
 
-const CONNTRACK_CLEANUP: &str = "kubernetes pkg/proxy/conntrack/cleanup.go";
+const CONNTRACK_CLEANUP_SOURCE: &str = "kubernetes pkg/proxy/conntrack/cleanup.go";
 
 /// The settings of a client group's `dns_queries`.
-pub(crate) static DNS_QUERIES: TableDefinition = TableDefinition {
+pub(crate) static DNS_QUERIES_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "dns-queries",
         "Makes the requests DNS queries over UDP. A conntrack entry sends all queries from one source port to the same \
          pod, until that pod's endpoint is no longer serving.",
         &DNS_QUERY_SETTINGS,
-        &[CONNTRACK_CLEANUP],
+        &[CONNTRACK_CLEANUP_SOURCE],
     ),
     optionals: &[],
 };
 static DNS_QUERY_SETTINGS: [Setting; 2] = [
-    setting(
+    unitless_setting(
         "ports",
         Kind::Choice(&["random", "reused"]),
         "\"random\"",
@@ -65,29 +66,29 @@ static DNS_QUERY_SETTINGS: [Setting; 2] = [
     ),
 ];
 
-const GRPC_RESOLVER: &str = "grpc-go internal/resolver/dns/dns_resolver.go";
+const GRPC_DNS_RESOLVER_SOURCE: &str = "grpc-go internal/resolver/dns/dns_resolver.go";
 
 /// The settings of a client group's `address_cache`.
-pub(crate) static ADDRESS_CACHE: TableDefinition = TableDefinition {
+pub(crate) static CLIENT_ADDRESS_CACHE_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "address-cache",
         "Makes the clients connect directly to the pod addresses that DNS returns for a headless Service, and keep \
          them until their next lookup.",
         &ADDRESS_CACHE_SETTINGS,
-        &[GRPC_RESOLVER],
+        &[GRPC_DNS_RESOLVER_SOURCE],
     ),
     optionals: &[],
 };
 static ADDRESS_CACHE_SETTINGS: [Setting; 2] = [
-    setting(
+    unitless_setting(
         "refresh",
         Kind::Choice(&["on-disconnect", "periodic"]),
         "\"on-disconnect\"",
         "When a client looks up the addresses again. `on-disconnect`: after a connection has ended, and meanwhile it \
          uses the others, as gRPC does; `periodic`: every `interval`, and meanwhile it uses all cached addresses.",
-        GRPC_RESOLVER,
+        GRPC_DNS_RESOLVER_SOURCE,
     ),
-    period_setting(
+    nonzero_duration_setting(
         "interval",
         "\"30s\"",
         "Time between two lookups of one client: the minimum for `on-disconnect`, and the period for `periodic`.",
@@ -96,42 +97,42 @@ static ADDRESS_CACHE_SETTINGS: [Setting; 2] = [
 ];
 
 /// The presets for `[app.NAME.l2_announcement]`.
-pub(crate) static ANNOUNCEMENTS: PresetCatalog = PresetCatalog {
-    about: "Gives a Service of type LoadBalancer an address that one node at a time announces on the local network, \
+pub(crate) static L2_ANNOUNCEMENT_PRESETS: PresetCatalog = PresetCatalog {
+    description: "Gives a Service of type LoadBalancer an address that one node at a time announces on the local network, \
         in place of a cloud load balancer.",
-    all: &[&METALLB, &CILIUM],
+    presets: &[&METALLB_PRESET_TABLE, &CILIUM_PRESET_TABLE],
     source: "rollproof's choice: the default is MetalLB in layer 2 mode",
 };
 
-const METALLB_SPEAKER: &str = "metallb speaker/layer2_controller.go";
-const CILIUM_DOCS: &str = "cilium Documentation/network/l2-announcements.rst";
+const METALLB_SPEAKER_SOURCE: &str = "metallb speaker/layer2_controller.go";
+const CILIUM_DOCS_SOURCE: &str = "cilium Documentation/network/l2-announcements.rst";
 
-static METALLB: TableDefinition = TableDefinition {
-    entry: &settings_table_entry("metallb", "MetalLB in layer 2 mode.", &METALLB_SETTINGS, &[METALLB_SPEAKER]),
+static METALLB_PRESET_TABLE: TableDefinition = TableDefinition {
+    entry: &settings_table_entry("metallb", "MetalLB in layer 2 mode.", &METALLB_SETTINGS, &[METALLB_SPEAKER_SOURCE]),
     optionals: &[],
 };
 static METALLB_SETTINGS: [Setting; 6] = l2_announcement_settings(&L2AnnouncementDefaults {
-    source: METALLB_SPEAKER,
+    source: METALLB_SPEAKER_SOURCE,
     election: "\"hash\"",
-    failover: "{ uniform = [\"3s\", \"8s\"] }",
+    failover_time: "{ uniform = [\"3s\", \"8s\"] }",
     failover_source: estimate!("speakers detect a failed node by gossip, which MetalLB's manual expects within 10 s"),
-    handover: "{ uniform = [\"100ms\", \"500ms\"] }",
+    handover_time: "{ uniform = [\"100ms\", \"500ms\"] }",
     handover_source: estimate!("a speaker announces an address as soon as its watch or the gossip shows the change"),
     follows_endpoints: "true",
     honors_exclude_label: "true",
 });
 
-static CILIUM: TableDefinition = TableDefinition {
-    entry: &settings_table_entry("cilium", "Cilium's L2 announcements.", &CILIUM_SETTINGS, &[CILIUM_DOCS]),
+static CILIUM_PRESET_TABLE: TableDefinition = TableDefinition {
+    entry: &settings_table_entry("cilium", "Cilium's L2 announcements.", &CILIUM_SETTINGS, &[CILIUM_DOCS_SOURCE]),
     optionals: &[],
 };
 static CILIUM_SETTINGS: [Setting; 6] = l2_announcement_settings(&L2AnnouncementDefaults {
-    source: CILIUM_DOCS,
+    source: CILIUM_DOCS_SOURCE,
     election: "\"lease\"",
-    failover: "{ uniform = [\"10s\", \"20s\"] }",
+    failover_time: "{ uniform = [\"10s\", \"20s\"] }",
     failover_source: "cilium Documentation/network/l2-announcements.rst: leaseDuration 15s, plus or minus \
         leaseRenewDeadline 5s",
-    handover: "{ uniform = [\"0s\", \"2s\"] }",
+    handover_time: "{ uniform = [\"0s\", \"2s\"] }",
     handover_source: estimate!("another agent acquires a released Lease within one leaseRetryPeriod of 2 s"),
     follows_endpoints: "false",
     honors_exclude_label: "false",
@@ -141,9 +142,9 @@ static CILIUM_SETTINGS: [Setting; 6] = l2_announcement_settings(&L2AnnouncementD
 struct L2AnnouncementDefaults {
     source: &'static str,
     election: &'static str,
-    failover: &'static str,
+    failover_time: &'static str,
     failover_source: &'static str,
-    handover: &'static str,
+    handover_time: &'static str,
     handover_source: &'static str,
     follows_endpoints: &'static str,
     honors_exclude_label: &'static str,
@@ -151,7 +152,7 @@ struct L2AnnouncementDefaults {
 
 const fn l2_announcement_settings(defaults: &L2AnnouncementDefaults) -> [Setting; 6] {
     [
-        setting(
+        unitless_setting(
             "election",
             Kind::Choice(&["hash", "lease"]),
             defaults.election,
@@ -159,15 +160,15 @@ const fn l2_announcement_settings(defaults: &L2AnnouncementDefaults) -> [Setting
              returns to a restarted node; `lease`: the node that acquires a Lease through the API, which then keeps it.",
             defaults.source,
         ),
-        dist_setting(
+        distribution_setting(
             "failover",
-            defaults.failover,
+            defaults.failover_time,
             "Time from the loss of the announcing node until another node announces the address.",
             defaults.failover_source,
         ),
-        dist_setting(
+        distribution_setting(
             "handover",
-            defaults.handover,
+            defaults.handover_time,
             "Time to move the address away from a node that is still reachable.",
             defaults.handover_source,
         ),

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde::Serialize;
 use serde_json::{Value as Json, json};
 
-use crate::base::CollectMap;
+use crate::base::CollectBTreeMap;
 use crate::config::{Problem, Reader, ValueKind, code};
 use crate::scenario::Scenario;
 use crate::scenario::context::ReadContext;
@@ -62,7 +62,7 @@ impl fmt::Display for ObjectName {
 /// Reads `object` from a workload's table.
 pub(crate) fn read_object_name(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>) -> Option<ObjectName> {
     let item = reader.optional("object");
-    ctx.page.write_key_if_set("object", &item);
+    ctx.resolved_toml.write_key_if_set("object", &item);
     let object = ObjectName::parse(item.string()?);
     if object.is_none() {
         let problem = Problem::error(code::VALUE, "`object` must have the form KIND NAMESPACE/NAME", item.place());
@@ -84,7 +84,7 @@ impl Scenario {
     /// This scenario with the `FILE:LINE` of each workload's manifest, by workload name, as in
     /// `Imported::places`. Findings then point at the manifests.
     pub fn with_locations(mut self, locations: impl IntoIterator<Item = (String, String)>) -> Scenario {
-        self.locations = Some(Arc::new(locations.into_iter().collect_map()));
+        self.manifest_locations = Some(Arc::new(locations.into_iter().collect_map()));
         self
     }
 
@@ -99,13 +99,13 @@ impl Scenario {
 
     /// The Kubernetes object that a workload stands for.
     pub(crate) fn workload_object_name(&self, app: AppId) -> &ObjectName {
-        &self.objects[app]
+        &self.object_names[app]
     }
 
     /// The `FILE:LINE` of a workload's manifest, or else of its table in the scenario file.
     pub(crate) fn workload_source_location(&self, app: AppId) -> Option<String> {
         let name = &self.spec.apps[app].name;
-        if let Some(locations) = &self.locations {
+        if let Some(locations) = &self.manifest_locations {
             return locations.get(name).cloned();
         }
         let ValueKind::Table(apps) = &self.table.get("app")?.kind else { return None };

@@ -13,17 +13,20 @@ use crate::scenario::context::{ReadContext, toml_string_literal};
 use crate::scenario::settings::section::{TableDefinition, TableValues, find_name_index_or_report};
 use crate::world::ids::{AppId, NodeId, WebhookId};
 use crate::world::spec::{
-    self, ClusterLayout, Connections, CustomResource, EVICTION_KEYS, EvictionAnswer, EvictionHook, LastCopyPolicy,
-    LeaderSpec, NodeStorage, OPERATOR_KEYS, OperatorLayout, OperatorPdb, REPLICATION_KEYS, ReplicatedApp, ServiceRole,
-    Spec, Switchover,
+    self, ClusterLayout, Connections, CustomResource, EVICTION_SETTINGS_SCHEMA, EvictionAnswer, EvictionHook,
+    LastCopyPolicy, LeaderSpec, NodeStorage, OPERATOR_SETTINGS_SCHEMA, OperatorLayout, OperatorPdb,
+    REPLICATION_SETTINGS_SCHEMA, ReplicatedApp, ServiceRole, Spec, Switchover,
 };
 
-pub(crate) static REPLICATION: TableDefinition = TableDefinition { entry: &REPLICATION_KEYS, optionals: &[] };
-pub(crate) static OPERATOR: TableDefinition = TableDefinition { entry: &OPERATOR_KEYS, optionals: &[] };
-pub(crate) static EVICTIONS: TableDefinition = TableDefinition { entry: &EVICTION_KEYS, optionals: &[] };
+pub(crate) static REPLICATION_TABLE: TableDefinition =
+    TableDefinition { entry: &REPLICATION_SETTINGS_SCHEMA, optionals: &[] };
+pub(crate) static OPERATOR_TABLE: TableDefinition =
+    TableDefinition { entry: &OPERATOR_SETTINGS_SCHEMA, optionals: &[] };
+pub(crate) static WEBHOOK_EVICTIONS_TABLE: TableDefinition =
+    TableDefinition { entry: &EVICTION_SETTINGS_SCHEMA, optionals: &[] };
 
 /// The keys of `replication` that list workloads, each with its description.
-const WORKLOAD_LISTS: [(&str, &str); 3] = [
+const WORKLOAD_LIST_KEYS_AND_HELP: [(&str, &str); 3] = [
     ("with", "Other workloads whose pods are members of the same application and hold its data too."),
     ("voters", "The workloads whose pods form the majority. By default, the members do."),
     ("used_by", "For a DaemonSet, the workloads that mount its volumes. They leave a node before its storage pod."),
@@ -39,8 +42,8 @@ pub(crate) struct ParsedOperatorSettings<'a> {
 
 struct ParsedReplication<'a> {
     values: Values,
-    /// The values of [`WORKLOAD_LISTS`], in that order.
-    lists: [Item<'a>; 3],
+    /// The values of [`WORKLOAD_LIST_KEYS_AND_HELP`], in that order.
+    workload_lists: [Item<'a>; 3],
     place: Place,
 }
 
@@ -51,11 +54,14 @@ pub(crate) fn read_operator_settings<'a>(
     app: &mut Reader<'a>,
 ) -> ParsedOperatorSettings<'a> {
     let replication = app.optional("replication").table().map(|mut reader| {
-        let (lists, place) = (WORKLOAD_LISTS.map(|(key, _)| reader.optional(key)), reader.place());
-        let fields = TableValues::read_rejecting_unknown_keys(&REPLICATION, reader);
-        ctx.page.write_table(&format!("[{header}.replication]"), &fields.to_toml_lines());
-        WORKLOAD_LISTS.iter().zip(&lists).for_each(|((key, _), item)| ctx.page.write_key_if_set(key, item));
-        ParsedReplication { values: fields.values, lists, place }
+        let (lists, place) = (WORKLOAD_LIST_KEYS_AND_HELP.map(|(key, _)| reader.optional(key)), reader.place());
+        let fields = TableValues::read_rejecting_unknown_keys(&REPLICATION_TABLE, reader);
+        ctx.resolved_toml.write_table(&format!("[{header}.replication]"), &fields.to_toml_lines());
+        WORKLOAD_LIST_KEYS_AND_HELP
+            .iter()
+            .zip(&lists)
+            .for_each(|((key, _), item)| ctx.resolved_toml.write_key_if_set(key, item));
+        ParsedReplication { values: fields.values, workload_lists: lists, place }
     });
     let mut keys =
         ParsedOperatorSettings { replication, resource: None, pdb: OperatorPdb::None, pdb_place: Place::Nowhere };
@@ -64,10 +70,10 @@ pub(crate) fn read_operator_settings<'a>(
     let entries = entries.iter().filter_map(|(key, item)| Some((key.name.clone(), item.string()?.to_owned())));
     let fields: BTreeMap<String, String> = entries.collect();
     keys.pdb_place = reader.place_of("pdb");
-    let own = TableValues::read_rejecting_unknown_keys(&OPERATOR, reader);
-    ctx.page.write_table(&format!("[{header}.operator]"), &own.to_toml_lines());
+    let own = TableValues::read_rejecting_unknown_keys(&OPERATOR_TABLE, reader);
+    ctx.resolved_toml.write_table(&format!("[{header}.operator]"), &own.to_toml_lines());
     fields.iter().for_each(|(key, field)| {
-        ctx.page.write_line(&format!("fields.{} = {}", printed_key(key), toml_string_literal(field)))
+        ctx.resolved_toml.write_line(&format!("fields.{} = {}", printed_key(key), toml_string_literal(field)))
     });
     let name = own.values.text("resource").to_owned();
     keys.resource = (!name.is_empty()).then_some(CustomResource { name, fields });
@@ -107,9 +113,9 @@ pub(crate) fn read_eviction_hook(
 ) -> Option<EvictionHook> {
     let mut reader = item.table()?;
     let list = reader.required("of");
-    let fields = TableValues::read_rejecting_unknown_keys(&EVICTIONS, reader);
-    ctx.page.write_table("[webhook.evictions]", &fields.to_toml_lines());
-    ctx.page.write_key_if_set("of", &list);
+    let fields = TableValues::read_rejecting_unknown_keys(&WEBHOOK_EVICTIONS_TABLE, reader);
+    ctx.resolved_toml.write_table("[webhook.evictions]", &fields.to_toml_lines());
+    ctx.resolved_toml.write_key_if_set("of", &list);
     if !spec.rules.iter().any(|rule| rule.matches("CREATE", "pods/eviction")) {
         let problem = Problem::error(code::VALUE, "`evictions` needs a rule that matches evictions", item.place());
         ctx.problems.report(problem.help("add \"CREATE pods/eviction\" to the webhook's `rules`"));
@@ -117,12 +123,18 @@ pub(crate) fn read_eviction_hook(
     let mut of = resolve_workload_names(ctx.problems, &list, apps);
     of.retain(|app| !spec.exempt.contains(app));
     let answer = match fields.values.choice("answer") {
-        "retry" => EvictionAnswer::Retry,
+        "retry" => EvictionAnswer::TooManyRequests,
         "allow" => EvictionAnswer::Allow,
         _ => EvictionAnswer::Deny,
     };
     let moves_every = Some(fields.values.span("moves_every")).filter(|period| !period.is_zero());
-    Some(EvictionHook { webhook, of, answer, moves_every, field: fields.values.text("field").to_owned() })
+    Some(EvictionHook {
+        webhook,
+        workloads: of,
+        response: answer,
+        reconcile_period: moves_every,
+        admit_setting: fields.values.text("field").to_owned(),
+    })
 }
 
 /// Resolves and checks the replicated applications and operators of all workloads, and adds them to `layout`.
@@ -139,7 +151,7 @@ pub(crate) fn add_operators_to_layout(
         operators.resources.extend(keys.resource.clone().map(|resource| (app, resource)));
         let Some(replication) = &keys.replication else {
             if keys.pdb != OperatorPdb::None {
-                let message = format!("`{}.operator.pdb` needs a `replication` table", parsed.header);
+                let message = format!("`{}.operator.pdb` needs a `replication` table", parsed.table_header);
                 problems.report(Problem::error(code::VALUE, message, keys.pdb_place));
             }
             continue;
@@ -154,7 +166,7 @@ pub(crate) fn add_operators_to_layout(
             .map(str::to_owned)
             .chain(taken)
         {
-            let message = format!("`{}.replication`: {conflict}", parsed.header);
+            let message = format!("`{}.replication`: {conflict}", parsed.table_header);
             problems.report(Problem::error(code::VALUE, message, replication.place));
         }
         let index = operators.applications.len();
@@ -168,7 +180,7 @@ pub(crate) fn add_operators_to_layout(
 /// Clients that fail over between members lose nothing when a connection closes, so their pools need no simulation.
 fn use_new_connections_for_retrying_clients(operators: &OperatorLayout, spec: &mut Spec) {
     for group in spec.groups.iter_mut().filter(|group| group.via.is_none() && group.place != spec::Place::Outside) {
-        let retries = operators.application_of(group.app).is_some_and(|it| it.client_retry > Span::ZERO);
+        let retries = operators.application_of(group.app).is_some_and(|it| it.client_retry_period > Span::ZERO);
         if retries && !matches!(group.connections, Connections::Stream { .. }) {
             group.connections = Connections::New;
         }
@@ -184,7 +196,8 @@ impl ParsedReplication<'_> {
         problems: &Diagnostics,
     ) -> ReplicatedApp {
         let (values, parsed) = (&self.values, &apps[app.index()]);
-        let [with, voters, used_by] = self.lists.each_ref().map(|list| resolve_workload_names(problems, list, apps));
+        let [with, voters, used_by] =
+            self.workload_lists.each_ref().map(|list| resolve_workload_names(problems, list, apps));
         let members: Vec<AppId> = [app].into_iter().chain(with.into_iter().filter(|other| *other != app)).collect();
         let unless_zero = |key: &str| Some(values.count(key) as u32).filter(|count| *count > 0);
         let storage =
@@ -193,13 +206,13 @@ impl ParsedReplication<'_> {
             app,
             voters: if voters.is_empty() && values.choice("quorum") == "majority" { members.clone() } else { voters },
             members,
-            copies: unless_zero("copies"),
+            replication_factor: unless_zero("copies"),
             min_in_sync: values.count("min_in_sync") as u32,
             spreads_over_nodes: values.choice("failure_domain") == "node",
-            catch_up: values.dist("catch_up"),
+            catch_up_time: values.dist("catch_up"),
             leader: values.flag("leader").then(|| build_leader_spec(values, initial_leader_node)),
-            client_retry: values.span("client_retry"),
-            waits_to_stop: values.flag("waits_to_stop"),
+            client_retry_period: values.span("client_retry"),
+            delays_shutdown_until_safe: values.flag("waits_to_stop"),
             node_storage: parsed.spec.is_daemon().then_some(storage),
             pdb: parsed.operators.pdb,
         }
@@ -247,7 +260,7 @@ fn build_leader_spec(values: &Values, initial_node: Option<NodeId>) -> LeaderSpe
     }
 }
 
-/// The ways in which an application's keys contradict each other or its workloads.
+/// Describes how the `replication` keys of a replicated application contradict each other or its workloads.
 fn replication_setting_conflicts(application: &ReplicatedApp, values: &Values, spec: &Spec) -> Vec<&'static str> {
     let (is_daemon, has_leader) = (application.node_storage.is_some(), application.leader.is_some());
     let mut others = application.workloads().skip(1);
@@ -280,7 +293,7 @@ fn workload_list_schema(about: &str) -> Json {
 
 /// The JSON Schemas of the keys that `replication` has besides its settings.
 pub(crate) fn replication_schema_properties() -> [(&'static str, Json); 3] {
-    WORKLOAD_LISTS.map(|(key, about)| (key, workload_list_schema(about)))
+    WORKLOAD_LIST_KEYS_AND_HELP.map(|(key, about)| (key, workload_list_schema(about)))
 }
 
 /// The JSON Schema of `operator.fields`.

@@ -1,7 +1,7 @@
 //! PodDisruptionBudgets (PDBs): a workload's own `pdb`, and `[[budget]]` tables that cover several workloads.
 
 use super::app::ParsedApp;
-use super::app_records::PDB;
+use super::app_records::PDB_TABLE;
 use crate::base::{Id, IntOrPercent};
 use crate::config::printed::printed_value;
 use crate::config::{Item, Problem, Reader, code};
@@ -13,14 +13,14 @@ use crate::world::spec::{BudgetRule, BudgetSpec, UnhealthyEviction};
 /// The rule and eviction policy of a PodDisruptionBudget, and its lines in the resolved scenario.
 pub(crate) struct ParsedPdb {
     pub(crate) rule: BudgetRule,
-    pub(crate) unhealthy: UnhealthyEviction,
-    pub(crate) lines: Vec<String>,
+    pub(crate) unhealthy_eviction: UnhealthyEviction,
+    pub(crate) toml_lines: Vec<String>,
 }
 
 /// Reads a PDB's rule: exactly one of `min_available` and `max_unavailable`. Source: policy/v1,
 /// PodDisruptionBudgetSpec.
 pub(crate) fn read_pdb(reader: &mut Reader<'_>) -> Option<ParsedPdb> {
-    let fields = TableValues::read(&PDB, reader);
+    let fields = TableValues::read(&PDB_TABLE, reader);
     let (key, item) = reader.one_of(&["min_available", "max_unavailable"])?;
     let bound: IntOrPercent = item.int_or_percent()?;
     let rule = match key {
@@ -33,7 +33,7 @@ pub(crate) fn read_pdb(reader: &mut Reader<'_>) -> Option<ParsedPdb> {
     };
     let mut lines = vec![format!("{key} = {}", item.value().map(printed_value).unwrap_or_default())];
     lines.extend(fields.to_toml_lines());
-    Some(ParsedPdb { rule, unhealthy, lines })
+    Some(ParsedPdb { rule, unhealthy_eviction: unhealthy, toml_lines: lines })
 }
 
 /// Collects all PodDisruptionBudgets: first each workload's own, then the `[[budget]]` tables.
@@ -41,7 +41,7 @@ pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[
     let own = apps.iter().enumerate().filter_map(|(index, app)| {
         let demand = app.pdb.as_ref()?;
         let apps = vec![AppId::from_index(index)];
-        Some(BudgetSpec { name: app.spec.name.clone(), apps, rule: demand.rule, unhealthy: demand.unhealthy })
+        Some(BudgetSpec { name: app.spec.name.clone(), apps, rule: demand.rule, unhealthy: demand.unhealthy_eviction })
     });
     let mut budgets: Vec<BudgetSpec> = own.collect();
     for mut reader in item.tables() {
@@ -76,13 +76,13 @@ pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[
             ));
         }
         let Some(demand) = demand else { continue };
-        ctx.page.write_table_header("[[budget]]");
-        ctx.page.write_line(&format!("name = {}", toml_string_literal(&name)));
+        ctx.resolved_toml.write_table_header("[[budget]]");
+        ctx.resolved_toml.write_line(&format!("name = {}", toml_string_literal(&name)));
         let names: Vec<&str> = chosen.iter().map(|(name, _)| name.as_str()).collect();
-        ctx.page.write_line(&format!("apps = [{}]", names.join(", ")));
-        ctx.page.write_lines(&demand.lines);
+        ctx.resolved_toml.write_line(&format!("apps = [{}]", names.join(", ")));
+        ctx.resolved_toml.write_lines(&demand.toml_lines);
         let apps = chosen.iter().filter_map(|(_, index)| index.map(AppId::from_index)).collect();
-        budgets.push(BudgetSpec { name, apps, rule: demand.rule, unhealthy: demand.unhealthy });
+        budgets.push(BudgetSpec { name, apps, rule: demand.rule, unhealthy: demand.unhealthy_eviction });
     }
     budgets
 }

@@ -11,7 +11,7 @@ use crate::world::spec::{RolloutKind, Spec};
 /// Reads `role` from a workload's table.
 pub(crate) fn read_workload_role(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>) -> Option<WorkloadRole> {
     let item = reader.optional("role");
-    ctx.page.write_key_if_set("role", &item);
+    ctx.resolved_toml.write_key_if_set("role", &item);
     item.choice(&WorkloadRole::choices())
 }
 
@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn the_role_does_not_change_what_is_simulated() {
+    fn workload_role_does_not_change_the_simulated_spec() {
         assert_eq!(scenario_with_app_keys("role = \"singleton\"").spec, scenario_with_app_keys("").spec);
     }
 }

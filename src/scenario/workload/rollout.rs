@@ -29,7 +29,7 @@ fn read_rollout(
     let (app_item, tool_item, at) = (reader.required("app"), reader.required("tool"), reader.required("at"));
     let tool = tool_item.string();
     let Some(entry) = tool.and_then(|name| find_delivery_tool_or_report(ctx, &tool_item, name)) else {
-        // The other keys cannot be validated without a known tool.
+        // The table's other keys cannot be validated without a known upgrade tool.
         reader.abandon();
         return None;
     };
@@ -59,11 +59,11 @@ fn read_rollout(
         let help = "remove either the `[[rollout]]` or `restart_at`";
         ctx.problems.report(Problem::error(code::VALUE, message, app_item.place()).help(help));
     }
-    ctx.page.write_table_header("[[rollout]]");
-    ctx.page.write_line(&format!("app = {}", toml_string_literal(name)));
-    ctx.page.write_line(&format!("tool = {}", toml_string_literal(entry.entry.name)));
-    ctx.page.write_line(&format!("at = \"{at}\""));
-    ctx.page.write_lines(&resolved(&values));
+    ctx.resolved_toml.write_table_header("[[rollout]]");
+    ctx.resolved_toml.write_line(&format!("app = {}", toml_string_literal(name)));
+    ctx.resolved_toml.write_line(&format!("tool = {}", toml_string_literal(entry.entry.name)));
+    ctx.resolved_toml.write_line(&format!("at = \"{at}\""));
+    ctx.resolved_toml.write_lines(&resolved(&values));
     Some(Rollout { asked: Asked { app, name: name.to_owned(), at: Time::ZERO + at }, entry, values })
 }
 

@@ -1,18 +1,23 @@
 //! Setting definitions for `[app.NAME.rollout]`, for each kind of workload.
 
 use crate::config::{Kind, Setting};
-use crate::scenario::settings::record::{count_setting, setting, settings_table_entry, span_setting};
+use crate::scenario::settings::record::{count_setting, duration_setting, settings_table_entry, unitless_setting};
 use crate::scenario::settings::section::TableDefinition;
 
 const APPS_SOURCE: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
 
 /// The update strategy settings of a Deployment.
-pub(crate) static ROLLOUT: TableDefinition = TableDefinition {
-    entry: &settings_table_entry("rollout", "How the Deployment replaces its pods.", &ROLLOUT_SETTINGS, &[APPS_SOURCE]),
+pub(crate) static DEPLOYMENT_ROLLOUT_TABLE: TableDefinition = TableDefinition {
+    entry: &settings_table_entry(
+        "rollout",
+        "How the Deployment replaces its pods.",
+        &DEPLOYMENT_ROLLOUT_SETTINGS,
+        &[APPS_SOURCE],
+    ),
     optionals: &[],
 };
-static ROLLOUT_SETTINGS: [Setting; 6] = [
-    setting(
+static DEPLOYMENT_ROLLOUT_SETTINGS: [Setting; 6] = [
+    unitless_setting(
         "type",
         Kind::Choice(&["RollingUpdate", "Recreate"]),
         "\"RollingUpdate\"",
@@ -20,43 +25,43 @@ static ROLLOUT_SETTINGS: [Setting; 6] = [
          only after all old pods are gone.",
         APPS_SOURCE,
     ),
-    setting(
+    unitless_setting(
         "max_surge",
         Kind::IntOrPercent,
         "\"25%\"",
         "Extra pods allowed during a rolling update (maxSurge). A percentage is rounded up.",
         APPS_SOURCE,
     ),
-    setting(
+    unitless_setting(
         "max_unavailable",
         Kind::IntOrPercent,
         "\"25%\"",
         "Pods that can be unavailable during a rolling update (maxUnavailable). A percentage is rounded down.",
         APPS_SOURCE,
     ),
-    MIN_READY,
-    span_setting(
+    MIN_READY_TIME_SETTING,
+    duration_setting(
         "progress_deadline",
         "\"600s\"",
         "Time without progress after which the Deployment's Progressing condition becomes False \
          (progressDeadlineSeconds). Kubernetes does not roll back.",
         APPS_SOURCE,
     ),
-    IMAGE,
+    ROLLOUT_IMAGE_SETTING,
 ];
 
 /// The update strategy settings of a StatefulSet.
-pub(crate) static STATEFUL_ROLLOUT: TableDefinition = TableDefinition {
+pub(crate) static STATEFUL_SET_ROLLOUT_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "stateful-rollout",
         "How the StatefulSet replaces its pods.",
-        &STATEFUL_SETTINGS,
+        &STATEFUL_SET_ROLLOUT_SETTINGS,
         &[APPS_SOURCE],
     ),
     optionals: &[],
 };
-static STATEFUL_SETTINGS: [Setting; 5] = [
-    UPDATE_TYPE,
+static STATEFUL_SET_ROLLOUT_SETTINGS: [Setting; 5] = [
+    UPDATE_STRATEGY_TYPE_SETTING,
     count_setting(
         "partition",
         "ordinal",
@@ -65,7 +70,7 @@ static STATEFUL_SETTINGS: [Setting; 5] = [
         "StatefulSet pods with an ordinal below this value keep the old template, even when re-created (partition).",
         APPS_SOURCE,
     ),
-    setting(
+    unitless_setting(
         "max_unavailable",
         Kind::IntOrPercent,
         "1",
@@ -73,23 +78,23 @@ static STATEFUL_SETTINGS: [Setting; 5] = [
          to at least one pod. Only Kubernetes 1.35.0 to 1.35.3, and 1.37 and later, honor it.",
         APPS_SOURCE,
     ),
-    MIN_READY,
-    IMAGE,
+    MIN_READY_TIME_SETTING,
+    ROLLOUT_IMAGE_SETTING,
 ];
 
 /// The update strategy settings of a DaemonSet.
-pub(crate) static DAEMON_ROLLOUT: TableDefinition = TableDefinition {
+pub(crate) static DAEMON_SET_ROLLOUT_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "daemon-rollout",
         "How the DaemonSet replaces its pods.",
-        &DAEMON_SETTINGS,
+        &DAEMON_SET_ROLLOUT_SETTINGS,
         &[APPS_SOURCE],
     ),
     optionals: &[],
 };
-static DAEMON_SETTINGS: [Setting; 5] = [
-    UPDATE_TYPE,
-    setting(
+static DAEMON_SET_ROLLOUT_SETTINGS: [Setting; 5] = [
+    UPDATE_STRATEGY_TYPE_SETTING,
+    unitless_setting(
         "max_unavailable",
         Kind::IntOrPercent,
         "1",
@@ -97,7 +102,7 @@ static DAEMON_SETTINGS: [Setting; 5] = [
          up. Must be 0 if `max_surge` is set.",
         APPS_SOURCE,
     ),
-    setting(
+    unitless_setting(
         "max_surge",
         Kind::IntOrPercent,
         "0",
@@ -105,11 +110,11 @@ static DAEMON_SETTINGS: [Setting; 5] = [
          `max_unavailable = 0`.",
         APPS_SOURCE,
     ),
-    MIN_READY,
-    IMAGE,
+    MIN_READY_TIME_SETTING,
+    ROLLOUT_IMAGE_SETTING,
 ];
 
-const UPDATE_TYPE: Setting = setting(
+const UPDATE_STRATEGY_TYPE_SETTING: Setting = unitless_setting(
     "type",
     Kind::Choice(&["RollingUpdate", "OnDelete"]),
     "\"RollingUpdate\"",
@@ -117,13 +122,13 @@ const UPDATE_TYPE: Setting = setting(
      only when something else deletes it.",
     APPS_SOURCE,
 );
-const MIN_READY: Setting = span_setting(
+const MIN_READY_TIME_SETTING: Setting = duration_setting(
     "min_ready",
     "\"0s\"",
     "How long a new pod must be Ready to count as available (minReadySeconds). StatefulSets support it since 1.22.",
     APPS_SOURCE,
 );
-const IMAGE: Setting = setting(
+const ROLLOUT_IMAGE_SETTING: Setting = unitless_setting(
     "image",
     Kind::Choice(&["good", "never-ready"]),
     "\"good\"",

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::app::ParsedApp;
 use super::network::ClientAddressingItems;
-use super::traffic_records::{CLIENT_GROUP, WAVE};
+use super::traffic_records::{CLIENT_GROUP_TABLE, REQUEST_RATE_WAVE_TABLE};
 use crate::base::{Id, Ratio};
 use crate::config::printed::{printed_key, printed_value};
 use crate::config::quantity::is_label;
@@ -20,7 +20,7 @@ use crate::world::spec::{
 /// The client groups of a scenario.
 pub(crate) struct ClientGroups {
     pub(crate) specs: Vec<GroupSpec>,
-    /// The groups that do not open TCP connections to a Service address.
+    /// The DNS query and address cache settings of the client groups that have them.
     pub(crate) addressing: BTreeMap<GroupId, ClientAddressing>,
 }
 
@@ -41,8 +41,8 @@ pub(crate) fn read_client_groups(
                 ctx.problems.report(Problem::error(code::VALUE, message, key.place).help(help));
             }
             let Some(mut reader) = item.table() else { continue };
-            ctx.page.write_table_header(&format!("[{}.traffic.{}]", app.header, printed_key(&key.name)));
-            let known = ClientGroupReadContext { app: AppId::from_index(index), apps, ids, pools };
+            ctx.resolved_toml.write_table_header(&format!("[{}.traffic.{}]", app.table_header, printed_key(&key.name)));
+            let known = ClientGroupReadContext { app: AppId::from_index(index), apps, app_ids_by_name: ids, pools };
             let addressing = ClientAddressingItems::take_from_client_table(&mut reader);
             let group = read_client_group(ctx, key.name.clone(), reader, &known);
             let id = GroupId::from_index(groups.specs.len());
@@ -58,7 +58,7 @@ struct ClientGroupReadContext<'k, 'a> {
     app: AppId,
     apps: &'k [ParsedApp<'a>],
     /// The workloads by name.
-    ids: &'k BTreeMap<&'k str, AppId>,
+    app_ids_by_name: &'k BTreeMap<&'k str, AppId>,
     pools: &'k [ParsedPool],
 }
 
@@ -66,7 +66,7 @@ impl ClientGroupReadContext<'_, '_> {
     /// Resolves the name of a workload, or reports that there is none.
     fn resolve_workload_name(&self, name: &str, item: &Item<'_>, problems: &Diagnostics) -> Option<AppId> {
         let names = self.apps.iter().map(|app| app.spec.name.as_str());
-        self.ids
+        self.app_ids_by_name
             .get(name)
             .copied()
             .or_else(|| find_name_index_or_report(problems, item, name, "workload", names).map(AppId::from_index))
@@ -82,7 +82,7 @@ fn read_client_group(
     let from = reader.required("from");
     let via = read_proxy_workload(ctx, &reader.optional("via"), scope);
     let place = read_client_location(ctx, &from, via, scope).unwrap_or(Place::Outside);
-    let fields = TableValues::read(&CLIENT_GROUP, &mut reader);
+    let fields = TableValues::read(&CLIENT_GROUP_TABLE, &mut reader);
     let steps = read_request_rate_steps(ctx, &reader.optional("steps"));
     let wave = reader.optional("wave");
     reader.finish();
@@ -90,7 +90,7 @@ fn read_client_group(
         let message = "`connections = \"stream\"` cannot be combined with `via`: proxied streams are not simulated";
         ctx.problems.report(Problem::error(code::VALUE, message, from.place()));
     }
-    ctx.page.write_lines(&fields.to_toml_lines());
+    ctx.resolved_toml.write_lines(&fields.to_toml_lines());
     let wave = read_request_rate_wave(ctx, &wave);
     let values = &fields.values;
     GroupSpec {
@@ -152,7 +152,7 @@ fn read_proxy_workload(
     scope: &ClientGroupReadContext<'_, '_>,
 ) -> Option<AppId> {
     let name = item.string()?;
-    ctx.page.write_line(&format!("via = {}", toml_string_literal(name)));
+    ctx.resolved_toml.write_line(&format!("via = {}", toml_string_literal(name)));
     let via = scope.resolve_workload_name(name, item, ctx.problems)?;
     let refused = if via == scope.app {
         Some("`via` must name a different workload: a workload cannot proxy its own traffic")
@@ -175,7 +175,7 @@ fn read_client_location(
     scope: &ClientGroupReadContext<'_, '_>,
 ) -> Option<Place> {
     let text = item.string()?;
-    ctx.page.write_line(&format!("from = {}", toml_string_literal(text)));
+    ctx.resolved_toml.write_line(&format!("from = {}", toml_string_literal(text)));
     let problems = ctx.problems;
     match text.split_once(':') {
         Some(("pool", name)) => {
@@ -226,7 +226,7 @@ fn read_request_rate_steps(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<Ra
         steps.push(RateStep { at: begin, rate });
     }
     if let Some(value) = item.value() {
-        ctx.page.write_line(&format!("steps = {}", printed_value(value)));
+        ctx.resolved_toml.write_line(&format!("steps = {}", printed_value(value)));
     }
     steps
 }
@@ -234,12 +234,12 @@ fn read_request_rate_steps(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<Ra
 fn read_request_rate_wave(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Option<Wave> {
     if !item.is_given() || (item.is_string() && item.string() == Some("none")) {
         let comment = if item.is_given() { "" } else { "  # default: rollproof's choice: a constant request rate" };
-        ctx.page.write_line(&format!("wave = \"none\"{comment}"));
+        ctx.resolved_toml.write_line(&format!("wave = \"none\"{comment}"));
         return None;
     }
-    let fields = TableValues::read_or_defaults(&WAVE, item);
+    let fields = TableValues::read_or_defaults(&REQUEST_RATE_WAVE_TABLE, item);
     let wave = Wave { period: fields.values.span("period"), amplitude: fields.values.ratio("amplitude") };
     let header = item.path().to_owned();
-    ctx.page.write_table(&format!("[{header}]"), &fields.to_toml_lines());
+    ctx.resolved_toml.write_table(&format!("[{header}]"), &fields.to_toml_lines());
     (wave.amplitude > Ratio::ZERO).then_some(wave)
 }

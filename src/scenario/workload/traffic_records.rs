@@ -2,38 +2,38 @@
 
 use crate::config::{Kind, Setting};
 use crate::scenario::settings::record::{
-    bool_setting, count_setting, period_setting, setting, settings_table_entry, span_setting,
+    bool_setting, count_setting, duration_setting, nonzero_duration_setting, settings_table_entry, unitless_setting,
 };
 use crate::scenario::settings::section::{OptionalSetting, TableDefinition};
 
 /// The settings of `[app.NAME.traffic.NAME]`, except `from`, `via`, `steps` and `wave`.
-pub(crate) static CLIENT_GROUP: TableDefinition = TableDefinition {
+pub(crate) static CLIENT_GROUP_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "traffic",
         "A group of identical clients that send requests to the workload.",
-        &GROUP_SETTINGS,
-        &[SIMPLEST_DEFAULT],
+        &CLIENT_GROUP_SETTINGS,
+        &[SIMPLEST_CLIENT_DEFAULT_SOURCE],
     ),
-    optionals: &[&RETRY_BUDGET],
+    optionals: &[&OPTIONAL_RETRY_BUDGET],
 };
-const SIMPLEST_DEFAULT: &str = "rollproof's choice: clients default to the simplest behaviour";
-static GROUP_SETTINGS: [Setting; 11] = [
-    setting(
+const SIMPLEST_CLIENT_DEFAULT_SOURCE: &str = "rollproof's choice: clients default to the simplest behaviour";
+static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
+    unitless_setting(
         "connections",
         Kind::Choice(&["new", "kept-alive", "stream"]),
         "\"new\"",
         "How clients connect. `new`: one connection per request; `kept-alive`: a pool of keep-alive connections; \
          `stream`: long-lived streams.",
-        SIMPLEST_DEFAULT,
+        SIMPLEST_CLIENT_DEFAULT_SOURCE,
     ),
-    setting(
+    unitless_setting(
         "pool",
         Kind::Choice(&["fixed", "last-used"]),
         "\"fixed\"",
         "How clients reuse keep-alive connections. `fixed`: each request uses any of `pool_size` connections; \
          `last-used`: the pool grows on demand and each request uses the most recently used idle connection (Go \
          net/http, Apache HttpAsyncClient).",
-        SIMPLEST_DEFAULT,
+        SIMPLEST_CLIENT_DEFAULT_SOURCE,
     ),
     count_setting(
         "pool_size",
@@ -49,23 +49,23 @@ static GROUP_SETTINGS: [Setting; 11] = [
         1..=1_000_000,
         "10",
         "Total number of streams that the client group keeps open, with `connections = \"stream\"`.",
-        SIMPLEST_DEFAULT,
+        SIMPLEST_CLIENT_DEFAULT_SOURCE,
     ),
-    setting(
+    unitless_setting(
         "rps",
         Kind::Rate,
         "10",
         "Total requests per second that the client group sends at the start of the run.",
-        SIMPLEST_DEFAULT,
+        SIMPLEST_CLIENT_DEFAULT_SOURCE,
     ),
-    setting(
+    unitless_setting(
         "arrivals",
         Kind::Choice(&["constant", "poisson"]),
         "\"poisson\"",
         "Request arrival pattern: `constant` uses equal intervals; `poisson` uses independent random intervals.",
         "rollproof's choice: requests arrive as a Poisson process, because that models many independent clients",
     ),
-    period_setting(
+    nonzero_duration_setting(
         "timeout",
         "\"5s\"",
         "Client timeout for a request or a connection attempt.",
@@ -78,9 +78,9 @@ static GROUP_SETTINGS: [Setting; 11] = [
         0..=100,
         "0",
         "Maximum number of times that a client retries a failed request.",
-        SIMPLEST_DEFAULT,
+        SIMPLEST_CLIENT_DEFAULT_SOURCE,
     ),
-    span_setting(
+    duration_setting(
         "retry_backoff",
         "\"100ms\"",
         "How long a client waits before it retries a failed request.",
@@ -93,7 +93,7 @@ static GROUP_SETTINGS: [Setting; 11] = [
          out to be closed.",
         "Go net/http Transport: GET and HEAD requests count as idempotent",
     ),
-    setting(
+    unitless_setting(
         "mode",
         Kind::Choice(&["interval", "per-request"]),
         "\"interval\"",
@@ -103,12 +103,17 @@ static GROUP_SETTINGS: [Setting; 11] = [
          gives the same distribution",
     ),
 ];
-static RETRY_BUDGET: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry("retry-budget", OptionalSetting::ABOUT, &RETRY_BUDGET_SETTING, &[SIMPLEST_DEFAULT]),
-    word: "none",
-    absent: true,
+static OPTIONAL_RETRY_BUDGET: OptionalSetting = OptionalSetting {
+    entry: settings_table_entry(
+        "retry-budget",
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &RETRY_BUDGET_SETTING,
+        &[SIMPLEST_CLIENT_DEFAULT_SOURCE],
+    ),
+    disabling_keyword: "none",
+    is_unset_by_default: true,
 };
-static RETRY_BUDGET_SETTING: [Setting; 1] = [setting(
+static RETRY_BUDGET_SETTING: [Setting; 1] = [unitless_setting(
     "retry_budget",
     Kind::Ratio,
     "0.2",
@@ -117,27 +122,27 @@ static RETRY_BUDGET_SETTING: [Setting; 1] = [setting(
 )];
 
 /// The settings of a client group's `wave`: a periodic variation of its request rate.
-pub(crate) static WAVE: TableDefinition = TableDefinition {
+pub(crate) static REQUEST_RATE_WAVE_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "wave",
         "A periodic variation of the request rate, such as a daily traffic cycle.",
-        &WAVE_SETTINGS,
-        &[SIMPLEST_DEFAULT],
+        &REQUEST_RATE_WAVE_SETTINGS,
+        &[SIMPLEST_CLIENT_DEFAULT_SOURCE],
     ),
     optionals: &[],
 };
-static WAVE_SETTINGS: [Setting; 2] = [
-    period_setting(
+static REQUEST_RATE_WAVE_SETTINGS: [Setting; 2] = [
+    nonzero_duration_setting(
         "period",
         "\"24h\"",
         "Length of one full traffic cycle.",
         "rollproof's choice: the request rate varies in a daily cycle",
     ),
-    setting(
+    unitless_setting(
         "amplitude",
         Kind::Ratio,
         "0.5",
         "How far the request rate rises above and falls below the base rate, as a fraction of the base rate.",
-        SIMPLEST_DEFAULT,
+        SIMPLEST_CLIENT_DEFAULT_SOURCE,
     ),
 ];

@@ -5,13 +5,13 @@ use crate::base::{Id, IdVec, Span};
 use crate::config::printed::printed_value;
 use crate::config::{Item, Kind, Problem, Reader, Setting, code};
 use crate::scenario::context::{ReadContext, toml_string_literal};
-use crate::scenario::settings::record::{setting, settings_table_entry};
+use crate::scenario::settings::record::{settings_table_entry, unitless_setting};
 use crate::scenario::settings::section::{TableDefinition, TableValues, find_name_index_or_report};
 use crate::world::ids::{AppId, WebhookId};
 use crate::world::spec::{EvictionHook, WebhookRule, WebhookSpec};
 
 /// The settings of `[[webhook]]`, except `name`, `app`, `rules`, `exempt` and `evictions`.
-pub(crate) static WEBHOOK: TableDefinition = TableDefinition {
+pub(crate) static WEBHOOK_TABLE: TableDefinition = TableDefinition {
     entry: &settings_table_entry(
         "webhook",
         "An admission webhook that is served by the pods of a workload.",
@@ -22,7 +22,7 @@ pub(crate) static WEBHOOK: TableDefinition = TableDefinition {
 };
 const ADMISSION_SOURCE: &str = "kubernetes pkg/apis/admissionregistration/v1/defaults.go";
 static WEBHOOK_SETTINGS: [Setting; 3] = [
-    setting(
+    unitless_setting(
         "type",
         Kind::Choice(&["validating", "mutating"]),
         "\"validating\"",
@@ -30,7 +30,7 @@ static WEBHOOK_SETTINGS: [Setting; 3] = [
          called in parallel.",
         "rollproof's choice: a webhook is validating by default, because that type is more common",
     ),
-    setting(
+    unitless_setting(
         "failure_policy",
         Kind::Choice(&["Fail", "Ignore"]),
         "\"Fail\"",
@@ -38,7 +38,7 @@ static WEBHOOK_SETTINGS: [Setting; 3] = [
          (failurePolicy).",
         ADMISSION_SOURCE,
     ),
-    setting(
+    unitless_setting(
         "timeout",
         Kind::Duration { min: Span::secs(1), max: Span::secs(30) },
         "\"10s\"",
@@ -48,8 +48,8 @@ static WEBHOOK_SETTINGS: [Setting; 3] = [
 ];
 
 /// The API operations that a webhook rule can name.
-const OPERATIONS: [&str; 4] = ["CREATE", "UPDATE", "DELETE", "*"];
-const RESOURCES: [&str; 16] = [
+const WEBHOOK_RULE_OPERATIONS: [&str; 4] = ["CREATE", "UPDATE", "DELETE", "*"];
+const WEBHOOK_RULE_RESOURCES: [&str; 16] = [
     "pods",
     "pods/eviction",
     "pods/binding",
@@ -93,7 +93,7 @@ fn read_webhook(
 ) -> Option<WebhookSpec> {
     let (name_item, app_item) = (reader.required("name"), reader.required("app"));
     let (rules_item, exempt_item) = (reader.required("rules"), reader.optional("exempt"));
-    let fields = TableValues::read(&WEBHOOK, &mut reader);
+    let fields = TableValues::read(&WEBHOOK_TABLE, &mut reader);
     reader.finish();
     let rules: Vec<WebhookRule> = rules_item.items().iter().filter_map(|item| parse_rule(ctx, item)).collect();
     let of = |ctx: &ReadContext<'_>, item: &Item<'_>| {
@@ -107,15 +107,15 @@ fn read_webhook(
         ctx.problems.report(Problem::error(code::DUPLICATE, message, name_item.place()));
     }
     let app = of(ctx, &app_item)?;
-    ctx.page.write_table_header("[[webhook]]");
-    ctx.page.write_line(&format!("name = {}", toml_string_literal(&name)));
-    ctx.page.write_line(&format!("app = {}", toml_string_literal(app_item.string().unwrap_or_default())));
+    ctx.resolved_toml.write_table_header("[[webhook]]");
+    ctx.resolved_toml.write_line(&format!("name = {}", toml_string_literal(&name)));
+    ctx.resolved_toml.write_line(&format!("app = {}", toml_string_literal(app_item.string().unwrap_or_default())));
     for (key, item) in [("rules", &rules_item), ("exempt", &exempt_item)] {
         if let Some(value) = item.value() {
-            ctx.page.write_line(&format!("{key} = {}", printed_value(value)));
+            ctx.resolved_toml.write_line(&format!("{key} = {}", printed_value(value)));
         }
     }
-    ctx.page.write_lines(&fields.to_toml_lines());
+    ctx.resolved_toml.write_lines(&fields.to_toml_lines());
     Some(WebhookSpec {
         name,
         mutating: fields.values.choice("type") == "mutating",
@@ -131,7 +131,9 @@ fn read_webhook(
 fn parse_rule(ctx: &ReadContext<'_>, item: &Item<'_>) -> Option<WebhookRule> {
     let text = item.string()?;
     let words = text.split_once(' ').map(|(operation, resource)| (operation, resource.trim()));
-    match words.filter(|(operation, resource)| OPERATIONS.contains(operation) && RESOURCES.contains(resource)) {
+    match words.filter(|(operation, resource)| {
+        WEBHOOK_RULE_OPERATIONS.contains(operation) && WEBHOOK_RULE_RESOURCES.contains(resource)
+    }) {
         Some((operation, resource)) => {
             Some(WebhookRule { operation: operation.to_owned(), resource: resource.to_owned() })
         }
@@ -140,8 +142,8 @@ fn parse_rule(ctx: &ReadContext<'_>, item: &Item<'_>) -> Option<WebhookRule> {
             let help = format!(
                 "write an operation ({}) and a resource ({}), such as \"CREATE pods\"; `leases` matches only node \
                  Leases",
-                OPERATIONS.join(", "),
-                RESOURCES.join(", ")
+                WEBHOOK_RULE_OPERATIONS.join(", "),
+                WEBHOOK_RULE_RESOURCES.join(", ")
             );
             ctx.problems.report(Problem::error(code::VALUE, message, item.place()).help(help));
             None

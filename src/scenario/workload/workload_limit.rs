@@ -11,24 +11,24 @@ use crate::scenario::Scenario;
 use crate::scenario::context::ReadContext;
 use crate::world::ids::AppId;
 
-const KEY: &str = "max_exposed";
+const TIME_AT_RISK_LIMIT_KEY: &str = "max_exposed";
 
 /// A workload's limit on its time at risk of dropping requests, as written in the scenario.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TimeAtRiskLimit {
-    at_risk: Span,
+    max_duration: Span,
     place: Place,
 }
 
 /// Reads `max_exposed` from a workload's table.
 pub(crate) fn read_time_at_risk_limit(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>) -> Option<TimeAtRiskLimit> {
-    let item = reader.optional(KEY);
-    ctx.page.write_key_if_set(KEY, &item);
-    Some(TimeAtRiskLimit { at_risk: item.span()?, place: item.place() })
+    let item = reader.optional(TIME_AT_RISK_LIMIT_KEY);
+    ctx.resolved_toml.write_key_if_set(TIME_AT_RISK_LIMIT_KEY, &item);
+    Some(TimeAtRiskLimit { max_duration: item.span()?, place: item.place() })
 }
 
-/// The limits by workload. A workload beyond its limit is judged by the objective, so a limit below the objective's
-/// `objective_limit` one could never refute the upgrade, and is an error.
+/// Collects each workload's limit on its time at risk of dropping requests. A limit below `objective_limit` is an
+/// error: a workload that exceeds its own limit is judged by the objective, so that limit could never fail the upgrade.
 pub(crate) fn collect_time_at_risk_limits(
     apps: &[ParsedApp<'_>],
     objective_limit: Option<Span>,
@@ -36,14 +36,19 @@ pub(crate) fn collect_time_at_risk_limits(
 ) -> BTreeMap<AppId, Span> {
     let mut limits = BTreeMap::new();
     for (index, app) in apps.iter().enumerate() {
-        let Some(limit) = app.limit else { continue };
-        if objective_limit.is_none_or(|objective_limit| objective_limit > limit.at_risk) {
-            let message = format!("`{}.{KEY}` has no effect, because `objective.{KEY}` allows more", app.header);
-            let help =
-                format!("set `objective.{KEY}` to at most {}, and give other workloads their own", limit.at_risk);
+        let Some(limit) = app.time_at_risk_limit else { continue };
+        if objective_limit.is_none_or(|objective_limit| objective_limit > limit.max_duration) {
+            let message = format!(
+                "`{}.{TIME_AT_RISK_LIMIT_KEY}` has no effect, because `objective.{TIME_AT_RISK_LIMIT_KEY}` allows more",
+                app.table_header
+            );
+            let help = format!(
+                "set `objective.{TIME_AT_RISK_LIMIT_KEY}` to at most {}, and give other workloads their own",
+                limit.max_duration
+            );
             problems.report(Problem::error(code::VALUE, message, limit.place).help(help));
         }
-        limits.insert(AppId::from_index(index), limit.at_risk);
+        limits.insert(AppId::from_index(index), limit.max_duration);
     }
     limits
 }
@@ -60,6 +65,6 @@ pub(crate) fn time_at_risk_json_schema() -> Json {
 impl Scenario {
     /// The workloads that have their own limit on the time at risk of dropping requests.
     pub(crate) const fn time_at_risk_limits(&self) -> &BTreeMap<AppId, Span> {
-        &self.workload_limits
+        &self.time_at_risk_limits
     }
 }

@@ -4,7 +4,7 @@ use crate::scenario::parse;
 use crate::sim::{Simulation, Watch};
 use crate::strategy::{CATALOG, Target};
 
-const CLUSTER: &str = r#"
+const MIXED_VERSION_SCENARIO_TOML: &str = r#"
 schema = 1
 cluster.version = { from = "1.33.4", to = "1.34.0" }
 strategy.name = "none"
@@ -20,7 +20,9 @@ fn every_strategy_upgrades_old_and_cordoned_nodes() {
     let mut left_behind = Vec::new();
     for strategy in CATALOG.iter().filter(|it| it.target == Target::Needed && it.entry.name != "plan") {
         // Some platforms allow less version skew than Kubernetes does.
-        let with = |version| parse("old", &CLUSTER.replace("OLDEST", version), &[], Some(strategy.entry.name)).ok();
+        let with = |version| {
+            parse("old", &MIXED_VERSION_SCENARIO_TOML.replace("OLDEST", version), &[], Some(strategy.entry.name)).ok()
+        };
         let scenario = ["1.31.0", "1.32.0", "1.33.0"].into_iter().find_map(with).expect("one of them is valid");
         let mut run = Simulation::new(&scenario, 1, false).expect("it starts");
         run.run_event_loop(&scenario, Watch::default()).expect("it runs");

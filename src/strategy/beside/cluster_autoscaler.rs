@@ -2,7 +2,7 @@
 
 mod settings;
 
-use self::settings::ENTRY;
+use self::settings::CLUSTER_AUTOSCALER_CATALOG_ENTRY;
 use super::entry::BesideEntry;
 use super::scheduling_snapshot::{SchedulingSnapshot, apps_of_pods_to_reschedule};
 use crate::base::{Id, Name, Ratio, Span, Time};
@@ -18,105 +18,104 @@ use crate::world::purpose::Purpose;
 use crate::world::spec::{AppSpec, Keeper};
 use crate::world::store::NodeReady;
 
-/// The catalog entry for the Kubernetes Cluster Autoscaler, described in [`ENTRY`].
 pub(super) static CLUSTER_AUTOSCALER: BesideEntry =
-    BesideEntry { entry: &ENTRY, build: |values| Box::new(ClusterAutoscaler::new(values)) };
+    BesideEntry { entry: &CLUSTER_AUTOSCALER_CATALOG_ENTRY, build: |values| Box::new(ClusterAutoscaler::new(values)) };
 
 /// Maximum number of nodes removed concurrently; only one of them may be non-empty. Source:
 /// --max-scale-down-parallelism, --max-empty-bulk-delete.
 const MAX_PARALLEL_SCALE_DOWN: usize = 10;
 /// Delay before a tainted and drained node's instance is deleted. Source: --node-delete-delay-after-taint.
-const DELAY_AFTER_TAINT: Span = Span::secs(5);
+const NODE_DELETE_DELAY_AFTER_TAINT: Span = Span::secs(5);
 /// Delay before a blocked eviction is retried. Source: core/scaledown/actuation/drain.go, EvictionRetryTime.
-const EVICTION_RETRY: Span = Span::secs(10);
+const EVICTION_RETRY_INTERVAL: Span = Span::secs(10);
 /// Extra time allowed for a pod to terminate after its grace period. Source: core/scaledown/actuation/drain.go,
 /// PodEvictionHeadroom.
 const TERMINATION_HEADROOM: Span = Span::secs(30);
 /// Initial and maximum backoff of a node group after a failed scale-up. Source: --initial-node-group-backoff-duration,
 /// --max-node-group-backoff-duration.
-const SCALE_UP_BACKOFF: (Span, Span) = (Span::mins(5), Span::mins(30));
+const SCALE_UP_INITIAL_AND_MAX_BACKOFF: (Span, Span) = (Span::mins(5), Span::mins(30));
 /// The autoscaler stops acting if the unready nodes exceed both this count and this percentage. Source:
 /// --ok-total-unready-count, --max-total-unready-percentage.
-const UNREADY_MAX: (usize, usize) = (3, 45);
+const MAX_UNREADY_NODE_COUNT_AND_PERCENT: (usize, usize) = (3, 45);
 
 /// A requested instance that is not a Ready node yet.
 #[derive(Clone, Copy, Debug)]
 struct RequestedNode {
     pool: PoolId,
     slot: u32,
-    at: Time,
+    requested_at: Time,
     /// Number of instances launched before the request. The new instance has at least this index.
-    from: usize,
+    min_instance_index: usize,
 }
 
 /// A node that is being scaled down.
 #[derive(Clone, Debug)]
 struct NodeRemoval {
     node: NodeId,
-    empty: bool,
+    is_empty: bool,
     drain: Drain,
     /// If an eviction is still blocked at this time, the node's scale-down is abandoned.
-    tried_until: Time,
+    eviction_deadline: Time,
     /// When to delete the instance. Set once the drain has finished.
-    deleted: Option<Time>,
+    delete_at: Option<Time>,
 }
 
 #[derive(Clone, Debug)]
 struct ClusterAutoscaler {
-    scan: Span,
+    scan_interval: Span,
     scale_down: bool,
-    threshold: Ratio,
+    utilization_threshold: Ratio,
     unneeded_time: Span,
     unready_time: Span,
     delay_after_add: Span,
     delay_after_failure: Span,
-    grace_max: Span,
-    eviction_time: Span,
-    provision_time: Span,
-    skip_critical: bool,
+    max_graceful_termination: Span,
+    max_pod_eviction_time: Span,
+    max_node_provision_time: Span,
+    skip_nodes_with_system_pods: bool,
     system_pod_timeout: Span,
-    least_waste: bool,
-    numbers: OrderNumbers,
-    ordered: Vec<RequestedNode>,
+    uses_least_waste_expander: bool,
+    command_ids: OrderNumbers,
+    requested_nodes: Vec<RequestedNode>,
     /// Scale-down candidates, each with the time since which it has been unneeded.
-    unneeded: Vec<(NodeId, Time)>,
-    leaving: Vec<NodeRemoval>,
+    unneeded_since: Vec<(NodeId, Time)>,
+    node_removals: Vec<NodeRemoval>,
     /// Scale-down is paused until this time.
-    rests_until: Time,
+    scale_down_paused_until: Time,
     /// Node groups in backoff, each with the end of its backoff and the duration of the next one.
     backoff: Vec<(PoolId, Time, Span)>,
     /// Number of scale-ups so far, so that the expander gets a new random number for each choice of a node group.
-    choices: u64,
+    scale_up_count: u64,
 }
 
 impl ClusterAutoscaler {
     fn new(values: &Values) -> ClusterAutoscaler {
         ClusterAutoscaler {
-            scan: values.span("scan_interval"),
+            scan_interval: values.span("scan_interval"),
             scale_down: values.flag("scale_down"),
-            threshold: values.ratio("utilization_threshold"),
+            utilization_threshold: values.ratio("utilization_threshold"),
             unneeded_time: values.span("unneeded_time"),
             unready_time: values.span("unready_time"),
             delay_after_add: values.span("delay_after_add"),
             delay_after_failure: values.span("delay_after_failure"),
-            grace_max: values.span("max_graceful_termination"),
-            eviction_time: values.span("max_pod_eviction_time"),
-            provision_time: values.span("max_node_provision_time"),
-            skip_critical: values.flag("skip_critical"),
+            max_graceful_termination: values.span("max_graceful_termination"),
+            max_pod_eviction_time: values.span("max_pod_eviction_time"),
+            max_node_provision_time: values.span("max_node_provision_time"),
+            skip_nodes_with_system_pods: values.flag("skip_critical"),
             system_pod_timeout: values.span("system_pod_timeout"),
-            least_waste: values.choice("expander") == "least-waste",
-            numbers: OrderNumbers::default(),
-            ordered: Vec::new(),
-            unneeded: Vec::new(),
-            leaving: Vec::new(),
-            rests_until: Time::ZERO,
+            uses_least_waste_expander: values.choice("expander") == "least-waste",
+            command_ids: OrderNumbers::default(),
+            requested_nodes: Vec::new(),
+            unneeded_since: Vec::new(),
+            node_removals: Vec::new(),
+            scale_down_paused_until: Time::ZERO,
             backoff: Vec::new(),
-            choices: 0,
+            scale_up_count: 0,
         }
     }
 
     fn scan_schedule(&self) -> Poll {
-        Poll { phase: Time::ZERO, period: self.scan }
+        Poll { phase: Time::ZERO, period: self.scan_interval }
     }
 
     /// Counts a node pool's instances, including those requested but not launched yet.
@@ -126,7 +125,7 @@ impl ClusterAutoscaler {
         };
         let there = cluster_view.instances().filter(|(_, machine)| own(machine)).count();
         let awaited = self
-            .ordered
+            .requested_nodes
             .iter()
             .filter(|order| order.pool == pool && order.launched_instance(cluster_view).is_none())
             .count();
@@ -136,14 +135,14 @@ impl ClusterAutoscaler {
     /// Stops tracking requested instances that are Ready, and abandons those that did not register in time.
     fn prune_requested_nodes(&mut self, turn: &mut Turn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
-        for order in std::mem::take(&mut self.ordered) {
+        for order in std::mem::take(&mut self.requested_nodes) {
             let machine = order.launched_instance(seen);
             let ready = machine.and_then(|node| seen.node(node)).is_some_and(|node| node.ready == NodeReady::True);
             let registered = machine.is_some_and(|node| seen.node(node).is_some());
             if ready {
                 self.backoff.retain(|(pool, _, _)| *pool != order.pool);
-            } else if registered || now < order.at + self.provision_time {
-                self.ordered.push(order);
+            } else if registered || now < order.requested_at + self.max_node_provision_time {
+                self.requested_nodes.push(order);
             } else {
                 match machine {
                     Some(node) => turn.give(Command::Retire(node)),
@@ -153,7 +152,7 @@ impl ClusterAutoscaler {
                 let name = &seen.spec.pools[order.pool].name;
                 turn.remark(format!(
                     "gave up on a new instance in node pool {name}: it did not register within {}",
-                    self.provision_time
+                    self.max_node_provision_time
                 ));
             }
         }
@@ -162,9 +161,13 @@ impl ClusterAutoscaler {
     fn back_off_pool_scale_up(&mut self, pool: PoolId, now: Time) {
         match self.backoff.iter_mut().find(|(other, _, _)| *other == pool) {
             Some((_, until, next)) => {
-                (*until, *next) = (now + *next, (*next * 2).min(SCALE_UP_BACKOFF.1));
+                (*until, *next) = (now + *next, (*next * 2).min(SCALE_UP_INITIAL_AND_MAX_BACKOFF.1));
             }
-            None => self.backoff.push((pool, now + SCALE_UP_BACKOFF.0, SCALE_UP_BACKOFF.0 * 2)),
+            None => self.backoff.push((
+                pool,
+                now + SCALE_UP_INITIAL_AND_MAX_BACKOFF.0,
+                SCALE_UP_INITIAL_AND_MAX_BACKOFF.0 * 2,
+            )),
         }
     }
 
@@ -182,13 +185,15 @@ impl ClusterAutoscaler {
             match cluster_view.node(node).filter(|_| machine.running) {
                 None if machine.running => snapshot.add_upcoming_node(pool, machine.zone, cluster_view),
                 // A recently registered node that is not Ready yet counts as upcoming capacity.
-                Some(object) if object.ready == NodeReady::False && now < object.registered + self.provision_time => {
+                Some(object)
+                    if object.ready == NodeReady::False && now < object.registered + self.max_node_provision_time =>
+                {
                     snapshot.mark_schedulable(node);
                 }
                 Some(_) | None => {}
             }
         }
-        for order in self.ordered.iter().filter(|order| order.launched_instance(cluster_view).is_none()) {
+        for order in self.requested_nodes.iter().filter(|order| order.launched_instance(cluster_view).is_none()) {
             snapshot.add_upcoming_node(
                 order.pool,
                 zone_of_pool_slot(order.pool, order.slot, cluster_view),
@@ -241,7 +246,11 @@ impl ClusterAutoscaler {
                 }
             }
             if !slots.is_empty() {
-                let waste = if self.least_waste { least_waste_score(pool, slots.len(), &placed, seen) } else { 0 };
+                let waste = if self.uses_least_waste_expander {
+                    least_waste_score(pool, slots.len(), &placed, seen)
+                } else {
+                    0
+                };
                 helping.push((pool, slots, waste));
             }
         }
@@ -250,8 +259,8 @@ impl ClusterAutoscaler {
         if helping.is_empty() {
             return false;
         }
-        let mut draw = seen.draw(Purpose::Operator, Name::new("expander"), self.choices);
-        self.choices += 1;
+        let mut draw = seen.draw(Purpose::Operator, Name::new("expander"), self.scale_up_count);
+        self.scale_up_count += 1;
         let (pool, slots, _) = helping.swap_remove(draw.below(helping.len() as u64) as usize);
         let name = &seen.spec.pools[pool].name;
         turn.remark(format!(
@@ -261,16 +270,21 @@ impl ClusterAutoscaler {
         ));
         for slot in slots {
             turn.give(Command::Grow { pool, slot });
-            self.ordered.push(RequestedNode { pool, slot, at: now, from: seen.machines() });
+            self.requested_nodes.push(RequestedNode {
+                pool,
+                slot,
+                requested_at: now,
+                min_instance_index: seen.machines(),
+            });
         }
-        self.rests_until = self.rests_until.max(now + self.delay_after_add);
+        self.scale_down_paused_until = self.scale_down_paused_until.max(now + self.delay_after_add);
         true
     }
 
     fn first_free_pool_slot(&self, pool: PoolId, claimed_slots: &[u32], cluster_view: &Reported<'_>) -> u32 {
         let taken = |slot: u32| {
             claimed_slots.contains(&slot)
-                || self.ordered.iter().any(|order| order.pool == pool && order.slot == slot)
+                || self.requested_nodes.iter().any(|order| order.pool == pool && order.slot == slot)
                 || cluster_view.instances().any(|(_, m)| m.running && m.pool == Some(pool) && m.slot == slot)
         };
         (0..u32::MAX).find(|slot| !taken(*slot)).unwrap_or(u32::MAX)
@@ -292,17 +306,18 @@ impl ClusterAutoscaler {
             }
             if snapshot.try_move_pods_off(node, &apps_of_pods_to_reschedule(node, seen), seen) {
                 *left -= 1;
-                let since = self.unneeded.iter().find(|(other, _)| *other == node).map_or(now, |(_, since)| *since);
+                let since =
+                    self.unneeded_since.iter().find(|(other, _)| *other == node).map_or(now, |(_, since)| *since);
                 unneeded.push((node, since));
             }
         }
-        self.unneeded = unneeded;
+        self.unneeded_since = unneeded;
     }
 
     fn is_removable(&self, node: NodeId, snapshot: &SchedulingSnapshot, cluster_view: &Reported<'_>) -> bool {
         let apps = apps_of_pods_to_reschedule(node, cluster_view);
         if first_pdb_blocked_eviction(node, cluster_view).is_some()
-            || (self.skip_critical && self.has_blocking_system_pod(node, cluster_view))
+            || (self.skip_nodes_with_system_pods && self.has_blocking_system_pod(node, cluster_view))
         {
             return false;
         }
@@ -311,14 +326,19 @@ impl ClusterAutoscaler {
         let fixed = |asked: &AppSpec| asked.volume.is_some_and(|volume| volume.on_node);
         let keeps = |asked: &AppSpec| asked.local_data || asked.keeper == Keeper::Nobody || fixed(asked);
         let is_safe = |app: &AppId| {
-            cluster_view.store().layout().workload(*app).safe_to_evict.unwrap_or(!keeps(&cluster_view.spec.apps[*app]))
+            cluster_view
+                .store()
+                .layout()
+                .workload_layout(*app)
+                .safe_to_evict
+                .unwrap_or(!keeps(&cluster_view.spec.apps[*app]))
         };
         if !apps.iter().all(is_safe) {
             return false;
         }
-        let Some(room) = snapshot.rooms.iter().find(|room| room.node == Some(node)) else { return false };
+        let Some(room) = snapshot.nodes.iter().find(|room| room.node == Some(node)) else { return false };
         let unready = cluster_view.node(node).is_some_and(|object| object.ready != NodeReady::True);
-        let low = f64::from(room.utilization_permille()) < self.threshold.as_f64() * 1000.0;
+        let low = f64::from(room.utilization_permille()) < self.utilization_threshold.as_f64() * 1000.0;
         low || unready
     }
 
@@ -328,7 +348,7 @@ impl ClusterAutoscaler {
         let pods = cluster_view.pods_on(node).iter().filter(|pod| !cluster_view.is_of_daemon_set(**pod));
         pods.filter_map(|pod| cluster_view.pod(*pod)).any(|pod| {
             let uncovered = cluster_view.store().budgets_of(pod.app).is_empty();
-            let is_safe = cluster_view.store().layout().workload(pod.app).safe_to_evict == Some(true);
+            let is_safe = cluster_view.store().layout().workload_layout(pod.app).safe_to_evict == Some(true);
             cluster_view.spec.apps[pod.app].critical
                 && uncovered
                 && !is_safe
@@ -340,19 +360,22 @@ impl ClusterAutoscaler {
     fn removable_at(&self, node: NodeId, unneeded_since: Time, cluster_view: &Reported<'_>) -> Time {
         let unready = cluster_view.node(node).is_some_and(|object| object.ready != NodeReady::True);
         let wait = if unready { self.unready_time } else { self.unneeded_time };
-        (unneeded_since + wait).max(self.rests_until)
+        (unneeded_since + wait).max(self.scale_down_paused_until)
     }
 
     /// Starts removing the candidates that are due: empty nodes in parallel, other nodes one at a time.
     fn scale_down(&mut self, turn: &mut Turn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
-        for (node, since) in self.unneeded.clone() {
-            let known = self.leaving.iter().any(|leaving| leaving.node == node);
-            if known || now < self.removable_at(node, since, seen) || self.leaving.len() >= MAX_PARALLEL_SCALE_DOWN {
+        for (node, since) in self.unneeded_since.clone() {
+            let known = self.node_removals.iter().any(|leaving| leaving.node == node);
+            if known
+                || now < self.removable_at(node, since, seen)
+                || self.node_removals.len() >= MAX_PARALLEL_SCALE_DOWN
+            {
                 continue;
             }
             let empty = apps_of_pods_to_reschedule(node, seen).is_empty();
-            if !empty && self.leaving.iter().any(|leaving| !leaving.empty) {
+            if !empty && self.node_removals.iter().any(|leaving| !leaving.is_empty) {
                 continue;
             }
             let longest = apps_of_pods_to_reschedule(node, seen)
@@ -361,21 +384,23 @@ impl ClusterAutoscaler {
                 .max()
                 .unwrap_or_default();
             let how = DrainSettings {
-                retry: EVICTION_RETRY,
-                timeout: Some(self.eviction_time + longest.min(self.grace_max) + TERMINATION_HEADROOM),
+                retry: EVICTION_RETRY_INTERVAL,
+                timeout: Some(
+                    self.max_pod_eviction_time + longest.min(self.max_graceful_termination) + TERMINATION_HEADROOM,
+                ),
                 // Override the grace period only if a pod's own exceeds the maximum.
-                grace: (longest > self.grace_max).then_some(self.grace_max),
+                grace: (longest > self.max_graceful_termination).then_some(self.max_graceful_termination),
                 ..DrainSettings::new()
             };
-            let tried_until = now + self.eviction_time;
+            let tried_until = now + self.max_pod_eviction_time;
             let label = &seen.instance(node).label;
             turn.remark(format!("removing node {label}, unneeded since {since}"));
-            self.leaving.push(NodeRemoval {
+            self.node_removals.push(NodeRemoval {
                 node,
-                empty,
+                is_empty: empty,
                 drain: Drain::cordon_first(node, how),
-                tried_until,
-                deleted: None,
+                eviction_deadline: tried_until,
+                delete_at: None,
             });
         }
     }
@@ -383,40 +408,40 @@ impl ClusterAutoscaler {
     /// Advances the drains and deletions of the nodes being scaled down.
     fn advance_node_removals(&mut self, turn: &mut Turn<'_, '_>) {
         let now = turn.now();
-        for mut leaving in std::mem::take(&mut self.leaving) {
+        for mut leaving in std::mem::take(&mut self.node_removals) {
             let label = turn.seen.instance(leaving.node).label.clone();
             if !turn.seen.instance(leaving.node).running {
                 continue;
             }
-            if let Some(at) = leaving.deleted {
+            if let Some(at) = leaving.delete_at {
                 if now >= at {
                     turn.give(Command::Retire(leaving.node));
                 } else {
-                    self.leaving.push(leaving);
+                    self.node_removals.push(leaving);
                 }
                 continue;
             }
             let why = match leaving.drain.step(turn) {
-                None if leaving.drain.is_refused() && now >= leaving.tried_until => Some(format!(
+                None if leaving.drain.is_refused() && now >= leaving.eviction_deadline => Some(format!(
                     "scale-down of node {label} failed: a PodDisruptionBudget blocked eviction for {}",
-                    self.eviction_time
+                    self.max_pod_eviction_time
                 )),
                 None => {
-                    self.leaving.push(leaving);
+                    self.node_removals.push(leaving);
                     continue;
                 }
                 Some(drained) => drained.failure(&label, turn.seen),
             };
             match why {
                 None => {
-                    leaving.deleted = Some(now + DELAY_AFTER_TAINT);
-                    self.leaving.push(leaving);
+                    leaving.delete_at = Some(now + NODE_DELETE_DELAY_AFTER_TAINT);
+                    self.node_removals.push(leaving);
                 }
                 Some(why) => {
                     turn.remark(why);
                     turn.give(Command::Uncordon(leaving.node));
-                    self.rests_until = self.rests_until.max(now + self.delay_after_failure);
-                    self.unneeded.retain(|(node, _)| *node != leaving.node);
+                    self.scale_down_paused_until = self.scale_down_paused_until.max(now + self.delay_after_failure);
+                    self.unneeded_since.retain(|(node, _)| *node != leaving.node);
                 }
             }
         }
@@ -431,7 +456,7 @@ impl ClusterAutoscaler {
             all += 1;
             unready += usize::from(object.ready != NodeReady::True);
         }
-        unready > UNREADY_MAX.0 && unready * 100 > all * UNREADY_MAX.1
+        unready > MAX_UNREADY_NODE_COUNT_AND_PERCENT.0 && unready * 100 > all * MAX_UNREADY_NODE_COUNT_AND_PERCENT.1
     }
 
     fn scan(&mut self, turn: &mut Turn<'_, '_>) {
@@ -442,7 +467,7 @@ impl ClusterAutoscaler {
         let mut snapshot = self.snapshot_with_upcoming_nodes(turn.seen);
         let pending = self.apps_of_unschedulable_pods(&mut snapshot, turn.seen);
         if !pending.is_empty() && self.scale_up(&snapshot, &pending, turn) {
-            self.unneeded.clear();
+            self.unneeded_since.clear();
             return;
         }
         if self.scale_down {
@@ -454,20 +479,23 @@ impl ClusterAutoscaler {
     fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
         let (now, ticks) = (turn.now(), self.scan_schedule());
         turn.poll(ticks, Sight::Anything);
-        for leaving in &self.leaving {
-            match leaving.deleted {
+        for leaving in &self.node_removals {
+            match leaving.delete_at {
                 Some(at) => turn.until(at),
                 None => {
                     leaving.drain.arm(turn);
-                    if now < leaving.tried_until {
-                        turn.until(leaving.tried_until);
+                    if now < leaving.eviction_deadline {
+                        turn.until(leaving.eviction_deadline);
                     }
                 }
             }
         }
-        let due = self.unneeded.iter().filter(|(node, _)| !self.leaving.iter().any(|leaving| leaving.node == *node));
+        let due = self
+            .unneeded_since
+            .iter()
+            .filter(|(node, _)| !self.node_removals.iter().any(|leaving| leaving.node == *node));
         let due = due.map(|(node, since)| self.removable_at(*node, *since, turn.seen));
-        let given_up = self.ordered.iter().map(|order| order.at + self.provision_time);
+        let given_up = self.requested_nodes.iter().map(|order| order.requested_at + self.max_node_provision_time);
         let again = self.backoff.iter().map(|(_, until, _)| *until);
         if let Some(next) = due.chain(given_up).chain(again).filter(|at| *at > now).min() {
             turn.until(ticks.from(next));
@@ -482,7 +510,7 @@ impl RequestedNode {
             let machine = cluster_view.instance(*node);
             machine.running && machine.pool == Some(self.pool) && machine.slot == self.slot
         };
-        (self.from..cluster_view.machines()).map(NodeId::from_index).find(takes)
+        (self.min_instance_index..cluster_view.machines()).map(NodeId::from_index).find(takes)
     }
 }
 
@@ -505,7 +533,7 @@ fn zone_of_pool_slot(pool: PoolId, slot: u32, cluster_view: &Reported<'_>) -> Zo
 
 impl Actor for ClusterAutoscaler {
     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
-        let mut numbers = self.numbers;
+        let mut numbers = self.command_ids;
         let mut turn = Turn::new(seen, answers, orders, &mut numbers);
         self.advance_node_removals(&mut turn);
         if seen.api.is_ok() && self.scan_schedule().ticks_at(seen.now) {
@@ -514,7 +542,7 @@ impl Actor for ClusterAutoscaler {
         }
         self.register_wakeups(&mut turn);
         let wait = turn.wait;
-        self.numbers = numbers;
+        self.command_ids = numbers;
         wait
     }
 

@@ -3,7 +3,7 @@
 use super::entry::BesideEntry;
 use super::scheduling_snapshot::SchedulingSnapshot;
 use super::unitless_setting;
-use crate::base::{ColdSort, Name, Span, Time};
+use crate::base::{DynSort, Name, Span, Time};
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::actor::{Actor, Orders, Poll, Wait};
 use crate::strategy::turn::{OrderNumbers, Turn};
@@ -13,11 +13,10 @@ use crate::world::messages::reported::{Reported, Sight};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{Keeper, Spread};
 
-/// The catalog entry for the Kubernetes descheduler, described in [`ENTRY`].
 pub(super) static DESCHEDULER: BesideEntry =
-    BesideEntry { entry: &ENTRY, build: |values| Box::new(Descheduler::new(values)) };
+    BesideEntry { entry: &DESCHEDULER_CATALOG_ENTRY, build: |values| Box::new(Descheduler::new(values)) };
 
-static ENTRY: Entry = Entry {
+static DESCHEDULER_CATALOG_ENTRY: Entry = Entry {
     name: "descheduler",
     about: "Kubernetes descheduler: periodically evicts pods to rebalance them across nodes.",
     details: "In each cycle, the descheduler evicts surplus pods of a workload that share a node (RemoveDuplicates), \
@@ -26,63 +25,63 @@ static ENTRY: Entry = Entry {
               the next cycle. It therefore competes with drains for allowed disruptions, and can move pods onto nodes \
               that are about to be drained. It never evicts critical pods and does not count cordoned nodes as \
               destinations.",
-    settings: &SETTINGS,
-    sources: &[README, "kubernetes-sigs/descheduler pkg/framework/plugins"],
+    settings: &DESCHEDULER_SETTINGS,
+    sources: &[DESCHEDULER_README_SOURCE, "kubernetes-sigs/descheduler pkg/framework/plugins"],
 };
 
-const README: &str = "kubernetes-sigs/descheduler README.md";
-const MANIFEST_SOURCE: &str = "kubernetes-sigs/descheduler kubernetes/deployment/deployment.yaml";
-const PERCENT: Kind = Kind::Count { min: 0, max: 100 };
+const DESCHEDULER_README_SOURCE: &str = "kubernetes-sigs/descheduler README.md";
+const DESCHEDULER_MANIFEST_SOURCE: &str = "kubernetes-sigs/descheduler kubernetes/deployment/deployment.yaml";
+const PERCENT_SETTING_KIND: Kind = Kind::Count { min: 0, max: 100 };
 
-static SETTINGS: [Setting; 6] = [
+static DESCHEDULER_SETTINGS: [Setting; 6] = [
     unitless_setting(
         "interval",
         Kind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) },
         "\"5m\"",
         "Time between descheduling cycles (--descheduling-interval).",
-        MANIFEST_SOURCE,
+        DESCHEDULER_MANIFEST_SOURCE,
     ),
     unitless_setting(
         "remove_duplicates",
         Kind::Bool,
         "true",
         "Whether the RemoveDuplicates plugin is enabled.",
-        README,
+        DESCHEDULER_README_SOURCE,
     ),
     unitless_setting(
         "low_node_utilization",
         Kind::Bool,
         "true",
         "Whether the LowNodeUtilization plugin is enabled.",
-        README,
+        DESCHEDULER_README_SOURCE,
     ),
     unitless_setting(
         "topology_spread",
         Kind::Bool,
         "true",
         "Whether the RemovePodsViolatingTopologySpreadConstraint plugin is enabled.",
-        README,
+        DESCHEDULER_README_SOURCE,
     ),
     Setting {
         unit: "percent",
         ..unitless_setting(
             "underused_below",
-            PERCENT,
+            PERCENT_SETTING_KIND,
             "20",
             "A node is underutilized if its CPU requests, memory requests and pod count are all below this percentage \
              of its capacity (thresholds).",
-            README,
+            DESCHEDULER_README_SOURCE,
         )
     },
     Setting {
         unit: "percent",
         ..unitless_setting(
             "overused_above",
-            PERCENT,
+            PERCENT_SETTING_KIND,
             "50",
             "A node is overutilized if its CPU requests, memory requests or pod count exceed this percentage of its \
              capacity (targetThresholds).",
-            README,
+            DESCHEDULER_README_SOURCE,
         )
     },
 ];
@@ -90,24 +89,24 @@ static SETTINGS: [Setting; 6] = [
 #[derive(Clone, Debug)]
 struct Descheduler {
     interval: Span,
-    duplicates: bool,
-    utilization: bool,
-    spread: bool,
-    underused: u32,
-    overused: u32,
-    numbers: OrderNumbers,
+    remove_duplicates: bool,
+    low_node_utilization: bool,
+    topology_spread: bool,
+    underutilized_percent: u32,
+    overutilized_percent: u32,
+    command_ids: OrderNumbers,
 }
 
 impl Descheduler {
     fn new(values: &Values) -> Descheduler {
         Descheduler {
             interval: values.span("interval"),
-            duplicates: values.flag("remove_duplicates"),
-            utilization: values.flag("low_node_utilization"),
-            spread: values.flag("topology_spread"),
-            underused: values.count("underused_below") as u32,
-            overused: values.count("overused_above") as u32,
-            numbers: OrderNumbers::default(),
+            remove_duplicates: values.flag("remove_duplicates"),
+            low_node_utilization: values.flag("low_node_utilization"),
+            topology_spread: values.flag("topology_spread"),
+            underutilized_percent: values.count("underused_below") as u32,
+            overutilized_percent: values.count("overused_above") as u32,
+            command_ids: OrderNumbers::default(),
         }
     }
 
@@ -119,13 +118,13 @@ impl Descheduler {
     /// Runs one descheduling cycle and returns the pods to evict, in order.
     fn select_pods_to_evict(&self, cluster_view: &Reported<'_>) -> Vec<PodId> {
         let mut victims = Vec::new();
-        if self.duplicates {
+        if self.remove_duplicates {
             cluster_view.spec.apps.ids().for_each(|app| select_duplicate_pods(app, cluster_view, &mut victims));
         }
-        if self.utilization {
+        if self.low_node_utilization {
             self.select_from_overutilized_nodes(cluster_view, &mut victims);
         }
-        if self.spread {
+        if self.topology_spread {
             cluster_view.spec.apps.ids().for_each(|app| select_spread_violations(app, cluster_view, &mut victims));
         }
         victims
@@ -136,36 +135,36 @@ impl Descheduler {
     fn select_from_overutilized_nodes(&self, cluster_view: &Reported<'_>, victims: &mut Vec<PodId>) {
         let snapshot = SchedulingSnapshot::capture(cluster_view);
         let shares = |node: NodeId| {
-            let room = snapshot.rooms.iter().find(|room| room.node == Some(node));
+            let room = snapshot.nodes.iter().find(|room| room.node == Some(node));
             room.map_or([0; 3], |room| room.requested_percentages())
         };
         let pools = |node: &NodeId| cluster_view.instance(*node).pool.is_some();
         let open =
-            snapshot.rooms.iter().filter(|room| room.is_schedulable()).filter_map(|room| room.node).filter(pools);
+            snapshot.nodes.iter().filter(|room| room.is_schedulable()).filter_map(|room| room.node).filter(pools);
         let (mut low, mut high) = (Vec::new(), Vec::new());
         for node in open {
             let shares = shares(node);
-            if shares.iter().all(|share| *share < self.underused) {
+            if shares.iter().all(|share| *share < self.underutilized_percent) {
                 low.push(node);
-            } else if shares.iter().any(|share| *share > self.overused) {
+            } else if shares.iter().any(|share| *share > self.overutilized_percent) {
                 high.push((node, shares.iter().sum::<u32>()));
             }
         }
         if low.is_empty() || high.is_empty() {
             return;
         }
-        high.cold_sort_by_key(|(node, used)| (std::cmp::Reverse(*used), *node));
+        high.dyn_sort_by_key(|(node, used)| (std::cmp::Reverse(*used), *node));
         // CPU, memory and pod capacity that the underutilized nodes can still absorb, in thousandths of a node.
         let mut free = [0_i64; 3];
         for node in &low {
             for (free, share) in free.iter_mut().zip(shares(*node)) {
-                *free += (i64::from(self.overused) - i64::from(share)) * 10;
+                *free += (i64::from(self.overutilized_percent) - i64::from(share)) * 10;
             }
         }
         for (node, _) in high {
             let mut used = shares(node).map(|share| i64::from(share) * 10);
             for pod in evictable_pods(node, victims, cluster_view) {
-                let over = used.iter().any(|share| *share > i64::from(self.overused) * 10);
+                let over = used.iter().any(|share| *share > i64::from(self.overutilized_percent) * 10);
                 if !over || free.iter().any(|free| *free <= 0) {
                     break;
                 }
@@ -206,7 +205,7 @@ fn select_duplicate_pods(app: AppId, cluster_view: &Reported<'_>, victims: &mut 
     let stands = |room: &&super::scheduling_snapshot::NodeFreeCapacity| {
         room.is_schedulable() && room.node.is_some_and(|node| may_run_on(app, node, cluster_view))
     };
-    let nodes: Vec<NodeId> = snapshot.rooms.iter().filter(stands).filter_map(|room| room.node).collect();
+    let nodes: Vec<NodeId> = snapshot.nodes.iter().filter(stands).filter_map(|room| room.node).collect();
     let on = |node: NodeId| pods_of_workload(app, &evictable_pods(node, victims, cluster_view), cluster_view);
     let all: usize = cluster_view
         .store()
@@ -241,7 +240,7 @@ fn select_spread_violations(app: AppId, cluster_view: &Reported<'_>, victims: &m
     }
     let snapshot = SchedulingSnapshot::capture(cluster_view);
     let mut domains: Vec<(TopologyDomain, Vec<PodId>)> = Vec::new();
-    for room in snapshot.rooms.iter().filter(|room| room.is_schedulable()) {
+    for room in snapshot.nodes.iter().filter(|room| room.is_schedulable()) {
         let Some(node) = room.node.filter(|node| may_run_on(app, *node, cluster_view)) else { continue };
         let key = (cluster_view.instance(node).zone, (!by_zone).then_some(node));
         let pods = pods_of_workload(app, &evictable_pods(node, victims, cluster_view), cluster_view);
@@ -281,7 +280,7 @@ fn may_be_evicted(app: AppId, cluster_view: &Reported<'_>) -> bool {
 type TopologyDomain = (ZoneId, Option<NodeId>);
 
 fn may_run_on(app: AppId, node: NodeId, cluster_view: &Reported<'_>) -> bool {
-    cluster_view.store().node_allows(cluster_view.spec, app, node, cluster_view.instance(node).pool)
+    cluster_view.store().node_allows_workload(cluster_view.spec, app, node, cluster_view.instance(node).pool)
 }
 
 fn pods_of_workload(app: AppId, pods: &[PodId], cluster_view: &Reported<'_>) -> Vec<PodId> {
@@ -291,7 +290,7 @@ fn pods_of_workload(app: AppId, pods: &[PodId], cluster_view: &Reported<'_>) -> 
 impl Actor for Descheduler {
     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
         let ticks = self.cycle_schedule(seen);
-        let mut numbers = self.numbers;
+        let mut numbers = self.command_ids;
         let mut turn = Turn::new(seen, answers, orders, &mut numbers);
         if seen.api.is_ok() && ticks.ticks_at(seen.now) {
             let victims = self.select_pods_to_evict(seen);
@@ -308,7 +307,7 @@ impl Actor for Descheduler {
             turn.until(ticks.after(seen.now));
         }
         let wait = turn.wait;
-        self.numbers = numbers;
+        self.command_ids = numbers;
         wait
     }
 

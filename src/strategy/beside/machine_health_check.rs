@@ -6,11 +6,12 @@ use super::unitless_setting;
 use crate::base::Span;
 use crate::config::{Entry, Kind, Setting};
 
-/// The catalog entry for Cluster API's MachineHealthCheck, described in [`ENTRY`].
-pub(super) static MACHINE_HEALTH_CHECK: BesideEntry =
-    BesideEntry { entry: &ENTRY, build: |values| Box::new(NodeRepairController::capi_machine_health_check(values)) };
+pub(super) static MACHINE_HEALTH_CHECK: BesideEntry = BesideEntry {
+    entry: &MACHINE_HEALTH_CHECK_CATALOG_ENTRY,
+    build: |values| Box::new(NodeRepairController::capi_machine_health_check(values)),
+};
 
-static ENTRY: Entry = Entry {
+static MACHINE_HEALTH_CHECK_CATALOG_ENTRY: Entry = Entry {
     name: "machine-health-check",
     about: "Cluster API MachineHealthCheck: replaces a Machine whose node is NotReady for 5 minutes or never joins.",
     details: "A MachineHealthCheck first drains an unhealthy node, with no time limit unless `node_drain_timeout` is \
@@ -18,48 +19,48 @@ static ENTRY: Entry = Entry {
               unhealthy fraction of a node group exceeds `max_unhealthy`. Control-plane nodes are remediated one at a \
               time, and only while the remaining etcd members have quorum. If booting takes longer than \
               `node_startup_timeout`, every new Machine is deleted before it can join.",
-    settings: &SETTINGS,
-    sources: &[CLUSTER_API_BOOK, "kubernetes-sigs/cluster-api internal/controllers/machinehealthcheck"],
+    settings: &MACHINE_HEALTH_CHECK_SETTINGS,
+    sources: &[CLUSTER_API_BOOK_SOURCE, "kubernetes-sigs/cluster-api internal/controllers/machinehealthcheck"],
 };
 
-const CLUSTER_API_BOOK: &str = "The Cluster API Book, Configure a MachineHealthCheck";
-const DURATION: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+const CLUSTER_API_BOOK_SOURCE: &str = "The Cluster API Book, Configure a MachineHealthCheck";
+const DURATION_SETTING_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 
-static SETTINGS: [Setting; 5] = [
+static MACHINE_HEALTH_CHECK_SETTINGS: [Setting; 5] = [
     unitless_setting(
         "unhealthy_after",
-        DURATION,
+        DURATION_SETTING_KIND,
         "\"300s\"",
         "How long a node's Ready condition must be False or Unknown before remediation (timeout in \
          unhealthyConditions).",
-        CLUSTER_API_BOOK,
+        CLUSTER_API_BOOK_SOURCE,
     ),
     unitless_setting(
         "node_startup_timeout",
-        DURATION,
+        DURATION_SETTING_KIND,
         "\"10m\"",
         "How long a new Machine may take to join the cluster before it is replaced (nodeStartupTimeout).",
-        CLUSTER_API_BOOK,
+        CLUSTER_API_BOOK_SOURCE,
     ),
     unitless_setting(
         "max_unhealthy",
         Kind::Ratio,
         "1.0",
         "Remediation stops while more than this fraction of a node group is unhealthy (maxUnhealthy).",
-        CLUSTER_API_BOOK,
+        CLUSTER_API_BOOK_SOURCE,
     ),
     unitless_setting(
         "node_drain_timeout",
-        DURATION,
+        DURATION_SETTING_KIND,
         "\"0s\"",
         "Time limit for draining an unhealthy node (nodeDrainTimeout); 0s means no limit.",
-        CLUSTER_API_BOOK,
+        CLUSTER_API_BOOK_SOURCE,
     ),
     unitless_setting(
         "masters",
         Kind::Bool,
         "false",
         "Whether control-plane nodes are also remediated.",
-        CLUSTER_API_BOOK,
+        CLUSTER_API_BOOK_SOURCE,
     ),
 ];

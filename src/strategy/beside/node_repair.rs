@@ -16,65 +16,69 @@ use crate::world::store::NodeReady;
 
 /// The `gke-auto-repair` actor: drains and replaces an unhealthy node.
 pub(super) static GKE_AUTO_REPAIR: BesideEntry = BesideEntry {
-    entry: &GKE_ENTRY,
+    entry: &GKE_AUTO_REPAIR_CATALOG_ENTRY,
     build: |values| Box::new(NodeRepairController::new(values, &[RepairAction::Drain, RepairAction::Replace])),
 };
 /// The `aks-auto-repair` actor: reboots, then reimages, then replaces an unhealthy node.
 pub(super) static AKS_AUTO_REPAIR: BesideEntry = BesideEntry {
-    entry: &AKS_ENTRY,
+    entry: &AKS_AUTO_REPAIR_CATALOG_ENTRY,
     build: |values| {
         let repair =
             NodeRepairController::new(values, &[RepairAction::Reboot, RepairAction::Reimage, RepairAction::Replace]);
-        Box::new(NodeRepairController { rounds: AKS_MAX_REPAIR_ROUNDS, ..repair })
+        Box::new(NodeRepairController { max_repair_rounds: AKS_MAX_REPAIR_ROUNDS, ..repair })
     },
 };
 /// The `eks-auto-repair` actor: drains and replaces an unhealthy node.
 pub(super) static EKS_AUTO_REPAIR: BesideEntry = BesideEntry {
-    entry: &EKS_ENTRY,
+    entry: &EKS_AUTO_REPAIR_CATALOG_ENTRY,
     build: |values| Box::new(NodeRepairController::new(values, &[RepairAction::Drain, RepairAction::Replace])),
 };
 
-static GKE_ENTRY: Entry = Entry {
+static GKE_AUTO_REPAIR_CATALOG_ENTRY: Entry = Entry {
     name: "gke-auto-repair",
     about: "GKE node auto-repair: drains (for up to an hour) and recreates a node that is NotReady for 10 minutes.",
     details: "GKE node auto-repair checks only the Ready condition of nodes, including those whose kubelet has stopped \
          reporting. The drain respects PodDisruptionBudgets. After `drain_limit`, the instance is deleted even if \
          pods remain, and its node group launches a replacement. If an admission webhook blocks kubelet status \
          updates, auto-repair keeps recreating healthy nodes.",
-    settings: &GKE_SETTINGS,
-    sources: &[GKE_DOC, "Jetstack, \"How a simple admission webhook lead to a cluster outage\" (2019)"],
+    settings: &GKE_AUTO_REPAIR_SETTINGS,
+    sources: &[
+        GKE_AUTO_REPAIR_DOC_SOURCE,
+        "Jetstack, \"How a simple admission webhook lead to a cluster outage\" (2019)",
+    ],
 };
-static AKS_ENTRY: Entry = Entry {
+static AKS_AUTO_REPAIR_CATALOG_ENTRY: Entry = Entry {
     name: "aks-auto-repair",
     about: "AKS node auto-repair: reboots, then reimages, then replaces a node that is NotReady for 10 minutes.",
     details: "AKS node auto-repair does not drain the node, because pods on a NotReady node receive no traffic. After \
          each repair action, AKS waits for the time set in `between` before it tries the next. The last action \
          replaces the instance. If the new instance does not become Ready either, the sequence is repeated, up to \
          three times in total, and the node is then left for manual repair.",
-    settings: &AKS_SETTINGS,
-    sources: &[AKS_DOC],
+    settings: &AKS_AUTO_REPAIR_SETTINGS,
+    sources: &[AKS_AUTO_REPAIR_DOC_SOURCE],
 };
-static EKS_ENTRY: Entry = Entry {
+static EKS_AUTO_REPAIR_CATALOG_ENTRY: Entry = Entry {
     name: "eks-auto-repair",
     about: "EKS node auto-repair: drains (for up to 15 minutes) and replaces a node that is NotReady for 30 minutes.",
     details: "EKS node auto-repair stops in a node group with more than five nodes while the fraction of unhealthy \
               nodes exceeds `max_unhealthy`.",
-    settings: &EKS_SETTINGS,
-    sources: &[EKS_DOC],
+    settings: &EKS_AUTO_REPAIR_SETTINGS,
+    sources: &[EKS_AUTO_REPAIR_DOC_SOURCE],
 };
 
-const GKE_DOC: &str = "GKE, Auto-repair nodes";
-const AKS_DOC: &str = "AKS, Automatically repair Azure Kubernetes Service (AKS) nodes";
-const EKS_DOC: &str = "EKS user guide, Detect node health issues and enable automatic node repair";
-const DURATION: Kind = Kind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) };
-const UNHEALTHY_AFTER_HELP: &str =
+const GKE_AUTO_REPAIR_DOC_SOURCE: &str = "GKE, Auto-repair nodes";
+const AKS_AUTO_REPAIR_DOC_SOURCE: &str = "AKS, Automatically repair Azure Kubernetes Service (AKS) nodes";
+const EKS_AUTO_REPAIR_DOC_SOURCE: &str = "EKS user guide, Detect node health issues and enable automatic node repair";
+const DURATION_SETTING_KIND: Kind = Kind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) };
+const UNHEALTHY_AFTER_SETTING_HELP: &str =
     "How long a node must be NotReady or stop reporting its status before it is repaired.";
-const DRAIN_LIMIT_HELP: &str =
+const DRAIN_TIME_LIMIT_SETTING_HELP: &str =
     "Time limit for draining the node; after it, the instance is deleted even if pods remain.";
 const MAX_UNHEALTHY_HELP: &str = "Repairs stop while more than this fraction of a node group is unhealthy.";
-const CONCURRENCY_HELP: &str = "Maximum number of nodes repaired at the same time.";
-const ACTION_DELAY_HELP: &str = "How long to wait for a repair action to take effect before trying the next one.";
-const COUNT: Kind = Kind::Count { min: 1, max: 100_000 };
+const REPAIR_CONCURRENCY_SETTING_HELP: &str = "Maximum number of nodes repaired at the same time.";
+const REPAIR_ACTION_DELAY_SETTING_HELP: &str =
+    "How long to wait for a repair action to take effect before trying the next one.";
+const COUNT_SETTING_KIND: Kind = Kind::Count { min: 1, max: 100_000 };
 /// Maximum number of times that AKS runs its repair sequence on a node that stays unhealthy. Source: AKS documentation,
 /// node-auto-repair.
 const AKS_MAX_REPAIR_ROUNDS: usize = 3;
@@ -82,16 +86,28 @@ const AKS_MAX_REPAIR_ROUNDS: usize = 3;
 /// about 10 s.
 const HEALTH_POLL_INTERVAL: Span = Span::secs(10);
 /// Node groups up to this size are repaired no matter how many of their nodes are unhealthy. Source: EKS user guide.
-const SMALL_GROUP_MAX_NODES: usize = 5;
+const SMALL_NODE_GROUP_MAX_NODES: usize = 5;
 
-static GKE_SETTINGS: [Setting; 5] = [
-    unitless_setting("unhealthy_after", DURATION, "\"10m\"", UNHEALTHY_AFTER_HELP, GKE_DOC),
-    unitless_setting("drain_limit", DURATION, "\"1h\"", DRAIN_LIMIT_HELP, GKE_DOC),
+static GKE_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
+    unitless_setting(
+        "unhealthy_after",
+        DURATION_SETTING_KIND,
+        "\"10m\"",
+        UNHEALTHY_AFTER_SETTING_HELP,
+        GKE_AUTO_REPAIR_DOC_SOURCE,
+    ),
+    unitless_setting(
+        "drain_limit",
+        DURATION_SETTING_KIND,
+        "\"1h\"",
+        DRAIN_TIME_LIMIT_SETTING_HELP,
+        GKE_AUTO_REPAIR_DOC_SOURCE,
+    ),
     unitless_setting(
         "between",
-        DURATION,
+        DURATION_SETTING_KIND,
         "\"15m\"",
-        ACTION_DELAY_HELP,
+        REPAIR_ACTION_DELAY_SETTING_HELP,
         "rollproof's estimate of the wait between node repair actions: the time to launch and boot an instance",
     ),
     unitless_setting(
@@ -105,21 +121,27 @@ static GKE_SETTINGS: [Setting; 5] = [
         unit: "nodes",
         ..unitless_setting(
             "at_once",
-            COUNT,
+            COUNT_SETTING_KIND,
             "1",
-            CONCURRENCY_HELP,
+            REPAIR_CONCURRENCY_SETTING_HELP,
             "rollproof's estimate of the number of concurrent node repairs: the documentation says only that \"GKE \
              might repair the nodes in parallel\"",
         )
     },
 ];
-static AKS_SETTINGS: [Setting; 4] = [
-    unitless_setting("unhealthy_after", DURATION, "\"10m\"", UNHEALTHY_AFTER_HELP, AKS_DOC),
+static AKS_AUTO_REPAIR_SETTINGS: [Setting; 4] = [
+    unitless_setting(
+        "unhealthy_after",
+        DURATION_SETTING_KIND,
+        "\"10m\"",
+        UNHEALTHY_AFTER_SETTING_HELP,
+        AKS_AUTO_REPAIR_DOC_SOURCE,
+    ),
     unitless_setting(
         "between",
-        DURATION,
+        DURATION_SETTING_KIND,
         "\"10m\"",
-        ACTION_DELAY_HELP,
+        REPAIR_ACTION_DELAY_SETTING_HELP,
         "rollproof's estimate of the wait between node repair actions: as long as a node must be NotReady before the \
          first one",
     ),
@@ -134,37 +156,43 @@ static AKS_SETTINGS: [Setting; 4] = [
         unit: "nodes",
         ..unitless_setting(
             "at_once",
-            COUNT,
+            COUNT_SETTING_KIND,
             "100",
-            CONCURRENCY_HELP,
+            REPAIR_CONCURRENCY_SETTING_HELP,
             "AKS documents no limit on the number of concurrent node repairs",
         )
     },
 ];
-static EKS_SETTINGS: [Setting; 5] = [
-    unitless_setting("unhealthy_after", DURATION, "\"30m\"", UNHEALTHY_AFTER_HELP, EKS_DOC),
+static EKS_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
+    unitless_setting(
+        "unhealthy_after",
+        DURATION_SETTING_KIND,
+        "\"30m\"",
+        UNHEALTHY_AFTER_SETTING_HELP,
+        EKS_AUTO_REPAIR_DOC_SOURCE,
+    ),
     unitless_setting(
         "drain_limit",
-        DURATION,
+        DURATION_SETTING_KIND,
         "\"15m\"",
-        DRAIN_LIMIT_HELP,
+        DRAIN_TIME_LIMIT_SETTING_HELP,
         "EKS user guide, managed node groups drain for 15 minutes",
     ),
     unitless_setting(
         "between",
-        DURATION,
+        DURATION_SETTING_KIND,
         "\"15m\"",
-        ACTION_DELAY_HELP,
+        REPAIR_ACTION_DELAY_SETTING_HELP,
         "rollproof's estimate of the wait between node repair actions: the time to launch and boot an instance",
     ),
-    unitless_setting("max_unhealthy", Kind::Ratio, "0.2", MAX_UNHEALTHY_HELP, EKS_DOC),
+    unitless_setting("max_unhealthy", Kind::Ratio, "0.2", MAX_UNHEALTHY_HELP, EKS_AUTO_REPAIR_DOC_SOURCE),
     Setting {
         unit: "nodes",
         ..unitless_setting(
             "at_once",
-            COUNT,
+            COUNT_SETTING_KIND,
             "1",
-            CONCURRENCY_HELP,
+            REPAIR_CONCURRENCY_SETTING_HELP,
             "rollproof's estimate of the number of concurrent node repairs: one node at a time",
         )
     },
@@ -183,15 +211,14 @@ pub(super) enum RepairAction {
     Replace,
 }
 
-/// A node under repair.
 #[derive(Clone, Debug)]
 struct NodeUnderRepair {
     node: NodeId,
     /// Index of the next action in the repair sequence, such as reboot, reimage, replace.
-    next: usize,
+    next_action_index: usize,
     drain: Option<Drain>,
     /// When the most recent repair action started.
-    since: Time,
+    action_started_at: Time,
 }
 
 /// A controller that repairs nodes based on their Ready condition.
@@ -200,23 +227,23 @@ pub(super) struct NodeRepairController {
     actions: &'static [RepairAction],
     unhealthy_after: Span,
     /// Time after which an instance that has not registered as a node counts as unhealthy. `None` disables this check.
-    startup: Option<Span>,
+    node_startup_timeout: Option<Span>,
     drain: DrainSettings,
-    between: Span,
+    delay_between_actions: Span,
     max_unhealthy: Ratio,
     /// Node groups up to this size are repaired no matter how many of their nodes are unhealthy.
-    small: usize,
-    at_once: usize,
-    masters: bool,
-    numbers: OrderNumbers,
+    small_group_max_nodes: usize,
+    max_concurrent_repairs: usize,
+    repairs_control_plane: bool,
+    command_ids: OrderNumbers,
     repairs: Vec<NodeUnderRepair>,
     /// Maximum number of times that the repair sequence runs for a node and its replacements if none becomes Ready.
-    rounds: usize,
+    max_repair_rounds: usize,
     /// The node pool and position in it of each replaced instance that has no Ready replacement yet, with one entry per
     /// replacement.
-    replaced: Vec<(Option<PoolId>, u32)>,
+    slots_awaiting_replacement: Vec<(Option<PoolId>, u32)>,
     /// Instances that have not registered as nodes, each with the time it was first seen.
-    unborn: Vec<(NodeId, Time)>,
+    unregistered_instances: Vec<(NodeId, Time)>,
 }
 
 impl NodeRepairController {
@@ -225,18 +252,18 @@ impl NodeRepairController {
         NodeRepairController {
             actions,
             unhealthy_after: values.span("unhealthy_after"),
-            startup: None,
+            node_startup_timeout: None,
             drain: DrainSettings { timeout: limit, ..DrainSettings::new() },
-            between: values.span("between"),
+            delay_between_actions: values.span("between"),
             max_unhealthy: values.ratio("max_unhealthy"),
-            small: SMALL_GROUP_MAX_NODES,
-            at_once: values.count("at_once") as usize,
-            masters: false,
-            numbers: OrderNumbers::default(),
+            small_group_max_nodes: SMALL_NODE_GROUP_MAX_NODES,
+            max_concurrent_repairs: values.count("at_once") as usize,
+            repairs_control_plane: false,
+            command_ids: OrderNumbers::default(),
             repairs: Vec::new(),
-            rounds: usize::MAX,
-            replaced: Vec::new(),
-            unborn: Vec::new(),
+            max_repair_rounds: usize::MAX,
+            slots_awaiting_replacement: Vec::new(),
+            unregistered_instances: Vec::new(),
         }
     }
 
@@ -247,18 +274,18 @@ impl NodeRepairController {
         NodeRepairController {
             actions: &[RepairAction::Drain, RepairAction::Replace],
             unhealthy_after: values.span("unhealthy_after"),
-            startup: Some(values.span("node_startup_timeout")),
+            node_startup_timeout: Some(values.span("node_startup_timeout")),
             drain: DrainSettings { timeout, ..DrainSettings::new() },
-            between: values.span("node_startup_timeout"),
+            delay_between_actions: values.span("node_startup_timeout"),
             max_unhealthy: values.ratio("max_unhealthy"),
-            small: 0,
-            at_once: usize::MAX,
-            masters: values.flag("masters"),
-            numbers: OrderNumbers::default(),
+            small_group_max_nodes: 0,
+            max_concurrent_repairs: usize::MAX,
+            repairs_control_plane: values.flag("masters"),
+            command_ids: OrderNumbers::default(),
             repairs: Vec::new(),
-            rounds: usize::MAX,
-            replaced: Vec::new(),
-            unborn: Vec::new(),
+            max_repair_rounds: usize::MAX,
+            slots_awaiting_replacement: Vec::new(),
+            unregistered_instances: Vec::new(),
         }
     }
 
@@ -272,14 +299,15 @@ impl NodeRepairController {
             Some(object) if object.ready == NodeReady::True => None,
             Some(object) => Some(object.ready_since + self.unhealthy_after),
             None => {
-                let known = self.unborn.iter().find(|(other, _)| *other == node).map(|(_, since)| *since);
-                self.startup.zip(known).map(|(startup, since)| since + startup)
+                let known =
+                    self.unregistered_instances.iter().find(|(other, _)| *other == node).map(|(_, since)| *since);
+                self.node_startup_timeout.zip(known).map(|(startup, since)| since + startup)
             }
         }
     }
 
     fn watched_nodes<'s>(&self, cluster_view: &'s Reported<'_>) -> impl Iterator<Item = NodeId> + use<'s> {
-        let masters = self.masters;
+        let masters = self.repairs_control_plane;
         let watches = move |machine: &crate::world::messages::reported::Instance| {
             machine.running && !machine.detached && (masters || machine.pool.is_some())
         };
@@ -287,15 +315,16 @@ impl NodeRepairController {
     }
 
     fn track_unregistered_instances(&mut self, cluster_view: &Reported<'_>) {
-        if self.startup.is_none() {
+        if self.node_startup_timeout.is_none() {
             return;
         }
-        self.unborn.retain(|(node, _)| cluster_view.instance(*node).running && cluster_view.node(*node).is_none());
+        self.unregistered_instances
+            .retain(|(node, _)| cluster_view.instance(*node).running && cluster_view.node(*node).is_none());
         let unborn: Vec<NodeId> =
             self.watched_nodes(cluster_view).filter(|node| cluster_view.node(*node).is_none()).collect();
         for node in unborn {
-            if !self.unborn.iter().any(|(other, _)| *other == node) {
-                self.unborn.push((node, cluster_view.now));
+            if !self.unregistered_instances.iter().any(|(other, _)| *other == node) {
+                self.unregistered_instances.push((node, cluster_view.now));
             }
         }
     }
@@ -307,7 +336,7 @@ impl NodeRepairController {
             self.watched_nodes(cluster_view).filter(|other| cluster_view.instance(*other).pool == pool).collect();
         let unhealthy = group.iter().filter(|other| self.repair_due_at(**other, cluster_view).is_some()).count();
         let most = group.len() as f64 * self.max_unhealthy.as_f64();
-        group.len() > self.small && unhealthy as f64 > most
+        group.len() > self.small_group_max_nodes && unhealthy as f64 > most
     }
 
     /// Whether a control-plane node may be replaced: no other one is under repair, and a majority of the remaining etcd
@@ -326,9 +355,10 @@ impl NodeRepairController {
         for node in watched {
             let place = pool_and_slot(node, seen);
             if seen.node(node).is_some_and(|object| object.ready == NodeReady::True) {
-                self.replaced.retain(|other| *other != place);
+                self.slots_awaiting_replacement.retain(|other| *other != place);
             }
-            let given_up = self.replaced.iter().filter(|other| **other == place).count() >= self.rounds;
+            let given_up = self.slots_awaiting_replacement.iter().filter(|other| **other == place).count()
+                >= self.max_repair_rounds;
             let known = self.repairs.iter().any(|repair| repair.node == node);
             if seen.instance(node).master.is_some_and(|master| !self.can_replace_control_plane_node(master, seen)) {
                 continue;
@@ -337,13 +367,13 @@ impl NodeRepairController {
             if known
                 || given_up
                 || !due
-                || self.repairs.len() >= self.at_once
+                || self.repairs.len() >= self.max_concurrent_repairs
                 || self.is_repair_short_circuited(node, seen)
             {
                 continue;
             }
             turn.remark(format!("repairing unhealthy node {}", seen.instance(node).label));
-            self.repairs.push(NodeUnderRepair { node, next: 0, drain: None, since: now });
+            self.repairs.push(NodeUnderRepair { node, next_action_index: 0, drain: None, action_started_at: now });
         }
     }
 
@@ -370,20 +400,20 @@ impl NodeRepairController {
                 repair.drain = None;
             } else if self.repair_due_at(node, turn.seen).is_none() {
                 // A node that has recovered needs no further repair, unless it was drained.
-                if repair.next > 0 && self.actions[repair.next - 1] == RepairAction::Drain {
+                if repair.next_action_index > 0 && self.actions[repair.next_action_index - 1] == RepairAction::Drain {
                     // A drained node is replaced anyway, so fall through to the next action.
                 } else {
                     return false;
                 }
-            } else if repair.next > 0
-                && self.actions[repair.next - 1] != RepairAction::Drain
-                && now < repair.since + self.between
+            } else if repair.next_action_index > 0
+                && self.actions[repair.next_action_index - 1] != RepairAction::Drain
+                && now < repair.action_started_at + self.delay_between_actions
             {
                 return true;
             }
-            let Some(cure) = self.actions.get(repair.next) else { return true };
-            repair.next += 1;
-            repair.since = now;
+            let Some(cure) = self.actions.get(repair.next_action_index) else { return true };
+            repair.next_action_index += 1;
+            repair.action_started_at = now;
             match cure {
                 RepairAction::Drain => repair.drain = Some(Drain::cordon_first(node, self.drain)),
                 RepairAction::Reboot => {
@@ -396,7 +426,7 @@ impl NodeRepairController {
                 }
                 RepairAction::Replace => {
                     turn.give(Command::Terminate(node));
-                    self.replaced.push(pool_and_slot(node, turn.seen));
+                    self.slots_awaiting_replacement.push(pool_and_slot(node, turn.seen));
                     // The node stays under repair until its instance is gone.
                     return true;
                 }
@@ -411,7 +441,9 @@ impl NodeRepairController {
         for repair in &self.repairs {
             match &repair.drain {
                 Some(drain) => drain.arm(turn),
-                None if repair.next < self.actions.len() => next = next.min(repair.since + self.between),
+                None if repair.next_action_index < self.actions.len() => {
+                    next = next.min(repair.action_started_at + self.delay_between_actions)
+                }
                 None => {}
             }
         }
@@ -434,7 +466,7 @@ fn pool_and_slot(node: NodeId, cluster_view: &Reported<'_>) -> (Option<PoolId>, 
 
 impl Actor for NodeRepairController {
     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
-        let mut numbers = self.numbers;
+        let mut numbers = self.command_ids;
         let mut turn = Turn::new(seen, answers, orders, &mut numbers);
         if seen.api.is_ok() {
             self.track_unregistered_instances(seen);
@@ -446,7 +478,7 @@ impl Actor for NodeRepairController {
         }
         self.register_wakeups(&mut turn);
         let wait = turn.wait;
-        self.numbers = numbers;
+        self.command_ids = numbers;
         wait
     }
 

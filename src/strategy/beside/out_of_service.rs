@@ -10,11 +10,13 @@ use crate::world::messages::command::{Answer, Command};
 use crate::world::messages::reported::{Reported, Sight};
 use crate::world::store::{NodeObject, NodeReady};
 
-/// The catalog entry for a controller that applies the out-of-service taint to dead nodes, described in [`ENTRY`].
-pub(super) static OUT_OF_SERVICE: BesideEntry =
-    BesideEntry { entry: &ENTRY, build: |values| Box::new(OutOfServiceTainter::new(values)) };
+/// The background controller that applies the out-of-service taint to dead nodes, described in [`OUT_OF_SERVICE_TAINT_CATALOG_ENTRY`].
+pub(super) static OUT_OF_SERVICE: BesideEntry = BesideEntry {
+    entry: &OUT_OF_SERVICE_TAINT_CATALOG_ENTRY,
+    build: |values| Box::new(OutOfServiceTainter::new(values)),
+};
 
-static ENTRY: Entry = Entry {
+static OUT_OF_SERVICE_TAINT_CATALOG_ENTRY: Entry = Entry {
     name: "out-of-service",
     about: "Applies the out-of-service taint to a node that is down, so its pods and volumes can move elsewhere.",
     details: "From Kubernetes 1.26, pods on a node with the out-of-service taint are force-deleted and its volumes are \
@@ -22,18 +24,18 @@ static ENTRY: Entry = Entry {
          taint, those pods remain until the node recovers or its Node object is deleted. In a real cluster, an \
          operator or a controller such as Self Node Remediation applies the taint. The taint is removed when the \
          node is Ready again.",
-    settings: &SETTINGS,
-    sources: &[DOC, "KEP-2268"],
+    settings: &OUT_OF_SERVICE_TAINT_SETTINGS,
+    sources: &[NON_GRACEFUL_SHUTDOWN_DOC_SOURCE, "KEP-2268"],
 };
 
-const DOC: &str = "Kubernetes documentation, Non-graceful node shutdown handling";
-const DURATION: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+const NON_GRACEFUL_SHUTDOWN_DOC_SOURCE: &str = "Kubernetes documentation, Non-graceful node shutdown handling";
+const DURATION_SETTING_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 /// Polling interval for node health. Estimate.
 const HEALTH_POLL_INTERVAL: Span = Span::secs(10);
 
-static SETTINGS: [Setting; 1] = [unitless_setting(
+static OUT_OF_SERVICE_TAINT_SETTINGS: [Setting; 1] = [unitless_setting(
     "unhealthy_after",
-    DURATION,
+    DURATION_SETTING_KIND,
     "\"300s\"",
     "How long a node must be NotReady before it gets the out-of-service taint.",
     "Node Healthcheck Operator, unhealthyConditions: 300 s in its examples",
@@ -42,12 +44,12 @@ static SETTINGS: [Setting; 1] = [unitless_setting(
 #[derive(Clone, Debug)]
 struct OutOfServiceTainter {
     unhealthy_after: Span,
-    numbers: OrderNumbers,
+    command_ids: OrderNumbers,
 }
 
 impl OutOfServiceTainter {
     fn new(values: &Values) -> OutOfServiceTainter {
-        OutOfServiceTainter { unhealthy_after: values.span("unhealthy_after"), numbers: OrderNumbers::default() }
+        OutOfServiceTainter { unhealthy_after: values.span("unhealthy_after"), command_ids: OrderNumbers::default() }
     }
 
     /// Returns when the node is due to be tainted, or `None` if it is Ready or already tainted.
@@ -58,7 +60,7 @@ impl OutOfServiceTainter {
 
 impl Actor for OutOfServiceTainter {
     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
-        let mut numbers = self.numbers;
+        let mut numbers = self.command_ids;
         let mut turn = Turn::new(seen, answers, orders, &mut numbers);
         let mut next = Time::NEVER;
         if seen.api.is_ok() {
@@ -82,7 +84,7 @@ impl Actor for OutOfServiceTainter {
             turn.until(next);
         }
         let wait = turn.wait;
-        self.numbers = numbers;
+        self.command_ids = numbers;
         wait
     }
 

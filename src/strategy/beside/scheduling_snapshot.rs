@@ -3,7 +3,7 @@
 
 use crate::world::ids::{AppId, NodeId, PodId, PoolId, ZoneId};
 use crate::world::messages::reported::Reported;
-use crate::world::spec::{Capacity, ClusterView, NodeLocation, PodCount, PodFilter, Spec};
+use crate::world::spec::{Capacity, ClusterView, NodeLocation, PodCount, SchedulingRuleFilter, Spec};
 use crate::world::store::NodeReady;
 
 /// The free capacity and the pods of one existing or upcoming node.
@@ -14,20 +14,20 @@ pub(super) struct NodeFreeCapacity {
     pool: Option<PoolId>,
     zone: ZoneId,
     capacity: Capacity,
-    /// Unrequested CPU in millicores. The next two fields are unrequested memory in MiB and free pod slots.
-    cpu: u32,
-    memory: u32,
-    pods: u32,
+    /// Unrequested CPU, in millicores.
+    free_millicores: u32,
+    free_memory_mib: u32,
+    free_pod_slots: u32,
     /// Whether the node is schedulable: Ready, not cordoned and not tainted.
-    open: bool,
+    schedulable: bool,
     /// Number of pods of each workload, excluding terminating pods.
-    apps: Vec<(AppId, u32)>,
+    pods_per_workload: Vec<(AppId, u32)>,
 }
 
 /// A snapshot of all nodes and their pods, for simulated scheduling.
 #[derive(Clone, Debug)]
 pub(super) struct SchedulingSnapshot {
-    pub(super) rooms: Vec<NodeFreeCapacity>,
+    pub(super) nodes: Vec<NodeFreeCapacity>,
 }
 
 /// Returns the used fraction of a resource, given its free and total amounts, scaled so that `scale` means fully used.
@@ -45,7 +45,17 @@ impl NodeFreeCapacity {
     ) -> NodeFreeCapacity {
         let capacity = cluster_view.store().layout().capacity(cluster_view.spec, NodeLocation { node, pool, zone });
         let Capacity { cpu, memory, pods } = capacity;
-        NodeFreeCapacity { node, pool, zone, capacity, cpu, memory, pods, open: true, apps: Vec::new() }
+        NodeFreeCapacity {
+            node,
+            pool,
+            zone,
+            capacity,
+            free_millicores: cpu,
+            free_memory_mib: memory,
+            free_pod_slots: pods,
+            schedulable: true,
+            pods_per_workload: Vec::new(),
+        }
     }
 
     fn node_pool_and_zone(&self) -> NodeLocation {
@@ -53,42 +63,45 @@ impl NodeFreeCapacity {
     }
 
     fn pod_count(&self, app: AppId) -> u32 {
-        self.apps.iter().find(|(other, _)| *other == app).map_or(0, |(_, count)| *count)
+        self.pods_per_workload.iter().find(|(other, _)| *other == app).map_or(0, |(_, count)| *count)
     }
 
     fn add_pod(&mut self, app: AppId, is_live: bool, spec: &Spec) {
         let asked = &spec.apps[app];
-        self.cpu = self.cpu.saturating_sub(asked.cpu);
-        self.memory = self.memory.saturating_sub(asked.memory);
-        self.pods = self.pods.saturating_sub(1);
+        self.free_millicores = self.free_millicores.saturating_sub(asked.cpu);
+        self.free_memory_mib = self.free_memory_mib.saturating_sub(asked.memory);
+        self.free_pod_slots = self.free_pod_slots.saturating_sub(1);
         if !is_live {
             return;
         }
-        match self.apps.iter_mut().find(|(other, _)| *other == app) {
+        match self.pods_per_workload.iter_mut().find(|(other, _)| *other == app) {
             Some((_, count)) => *count += 1,
-            None => self.apps.push((app, 1)),
+            None => self.pods_per_workload.push((app, 1)),
         }
     }
 
     /// Returns the node's utilization in thousandths: the larger of its requested CPU and memory fractions.
     pub(super) fn utilization_permille(&self) -> u32 {
         let Capacity { cpu, memory, .. } = self.capacity;
-        scaled_used_fraction(self.cpu, cpu, 1000).max(scaled_used_fraction(self.memory, memory, 1000))
+        scaled_used_fraction(self.free_millicores, cpu, 1000).max(scaled_used_fraction(
+            self.free_memory_mib,
+            memory,
+            1000,
+        ))
     }
 
     /// Returns the node's requested CPU, memory and pod count as percentages of its capacity.
     pub(super) fn requested_percentages(&self) -> [u32; 3] {
         let Capacity { cpu, memory, pods } = self.capacity;
         [
-            scaled_used_fraction(self.cpu, cpu, 100),
-            scaled_used_fraction(self.memory, memory, 100),
-            scaled_used_fraction(self.pods, pods, 100),
+            scaled_used_fraction(self.free_millicores, cpu, 100),
+            scaled_used_fraction(self.free_memory_mib, memory, 100),
+            scaled_used_fraction(self.free_pod_slots, pods, 100),
         ]
     }
 
-    /// Whether new pods can be scheduled on the node.
     pub(super) fn is_schedulable(&self) -> bool {
-        self.open
+        self.schedulable
     }
 }
 
@@ -97,14 +110,14 @@ impl ClusterView for &SchedulingSnapshot {
     type Host = usize;
 
     fn hosts(&self) -> impl Iterator<Item = usize> {
-        0..self.rooms.len()
+        0..self.nodes.len()
     }
-    fn site(&self, host: usize) -> NodeLocation {
-        self.rooms[host].node_pool_and_zone()
+    fn node_location(&self, host: usize) -> NodeLocation {
+        self.nodes[host].node_pool_and_zone()
     }
     fn pod_count(&self, app: AppId, host: usize) -> PodCount {
-        let live = self.rooms[host].pod_count(app);
-        PodCount { all: live, live }
+        let live = self.nodes[host].pod_count(app);
+        PodCount { total: live, non_terminating: live }
     }
 }
 
@@ -116,29 +129,29 @@ impl SchedulingSnapshot {
             let Some(object) = cluster_view.node(node) else { continue };
             let mut room = NodeFreeCapacity::for_empty_node(Some(node), machine.pool, machine.zone, cluster_view);
             let tainted = object.no_schedule || object.no_execute.is_some();
-            room.open = object.ready == NodeReady::True && !object.unschedulable && !tainted;
+            room.schedulable = object.ready == NodeReady::True && !object.unschedulable && !tainted;
             for pod in cluster_view.pods_on(node).iter().filter_map(|pod| cluster_view.pod(*pod)) {
                 room.add_pod(pod.app, pod.is_live(), cluster_view.spec);
             }
             rooms.push(room);
         }
-        SchedulingSnapshot { rooms }
+        SchedulingSnapshot { nodes: rooms }
     }
 
     /// Adds an empty upcoming node in the given pool and zone.
     pub(super) fn add_upcoming_node(&mut self, pool: PoolId, zone: ZoneId, cluster_view: &Reported<'_>) {
-        self.rooms.push(NodeFreeCapacity::for_empty_node(None, Some(pool), zone, cluster_view));
+        self.nodes.push(NodeFreeCapacity::for_empty_node(None, Some(pool), zone, cluster_view));
     }
 
     /// Marks a node as schedulable because it is expected to become Ready soon.
     pub(super) fn mark_schedulable(&mut self, node: NodeId) {
-        self.rooms.iter_mut().filter(|room| room.node == Some(node)).for_each(|room| room.open = true);
+        self.nodes.iter_mut().filter(|room| room.node == Some(node)).for_each(|room| room.schedulable = true);
     }
 
     /// Places a pod of `app` on the first node where it fits. Returns false if there is none.
     pub(super) fn try_place_pod(&mut self, app: AppId, cluster_view: &Reported<'_>) -> bool {
         let Some(at) = self.find_fitting_node(app, None, cluster_view) else { return false };
-        self.rooms[at].add_pod(app, true, cluster_view.spec);
+        self.nodes[at].add_pod(app, true, cluster_view.spec);
         true
     }
 
@@ -155,15 +168,16 @@ impl SchedulingSnapshot {
     ) -> Option<usize> {
         let (spec, layout) = (cluster_view.spec, cluster_view.store().layout());
         let (asked, rules) = (&spec.apps[app], layout.pod_rules(spec, app));
-        let others = PodFilter::new(spec, layout, app, &rules, self);
+        let others = SchedulingRuleFilter::new(spec, layout, app, &rules, self);
         self.hosts().find(|host| {
-            let room = &self.rooms[*host];
-            let enough = room.cpu >= asked.cpu && room.memory >= asked.memory && room.pods > 0;
+            let room = &self.nodes[*host];
+            let enough =
+                room.free_millicores >= asked.cpu && room.free_memory_mib >= asked.memory && room.free_pod_slots > 0;
             let elsewhere = excluded_node.is_none() || room.node != excluded_node;
             enough
                 && elsewhere
-                && room.open
-                && layout.node_allows(spec, app, room.node_pool_and_zone())
+                && room.schedulable
+                && layout.node_allows_workload(spec, app, room.node_pool_and_zone())
                 && others.first_conflict(*host).is_none()
         })
     }
@@ -172,8 +186,8 @@ impl SchedulingSnapshot {
     /// unschedulable.
     pub(super) fn try_move_pods_off(&mut self, node: NodeId, pods: &[AppId], cluster_view: &Reported<'_>) -> bool {
         let mut tried = self.clone();
-        let Some(room) = tried.rooms.iter_mut().find(|room| room.node == Some(node)) else { return false };
-        (room.open, room.apps) = (false, Vec::new());
+        let Some(room) = tried.nodes.iter_mut().find(|room| room.node == Some(node)) else { return false };
+        (room.schedulable, room.pods_per_workload) = (false, Vec::new());
         let all = pods.iter().all(|app| tried.try_place_pod(*app, cluster_view));
         if all {
             *self = tried;

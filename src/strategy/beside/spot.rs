@@ -15,74 +15,80 @@ use crate::world::purpose::Purpose;
 
 /// The `ec2-spot` actor: Amazon EC2 Spot interruptions.
 pub(super) static EC2_SPOT: BesideEntry =
-    BesideEntry { entry: &EC2_ENTRY, build: |values| Box::new(SpotInterruptions::new(values)) };
+    BesideEntry { entry: &EC2_SPOT_CATALOG_ENTRY, build: |values| Box::new(SpotInterruptions::new(values)) };
 /// The `gce-spot` actor: Compute Engine Spot VM preemptions.
 pub(super) static GCE_SPOT: BesideEntry =
-    BesideEntry { entry: &GCE_ENTRY, build: |values| Box::new(SpotInterruptions::new(values)) };
+    BesideEntry { entry: &GCE_SPOT_CATALOG_ENTRY, build: |values| Box::new(SpotInterruptions::new(values)) };
 /// The `azure-spot` actor: Azure Spot VM evictions.
 pub(super) static AZURE_SPOT: BesideEntry =
-    BesideEntry { entry: &AZURE_ENTRY, build: |values| Box::new(SpotInterruptions::new(values)) };
+    BesideEntry { entry: &AZURE_SPOT_CATALOG_ENTRY, build: |values| Box::new(SpotInterruptions::new(values)) };
 
-const DETAILS: &str = "Spot interruptions hit one random worker node at a time from the node pools being upgraded. \
+const SPOT_INTERRUPTION_DESCRIPTION: &str = "Spot interruptions hit one random worker node at a time from the node pools being upgraded. \
                        The first interruption notice comes at the time set in `first`, and later ones at the interval \
                        set in `every`. If `handled` is true, a termination handler cordons and drains the node, \
                        respecting PodDisruptionBudgets. When the notice period ends, the instance is terminated even \
                        if pods remain, and its node group launches a replacement.";
 
-static EC2_ENTRY: Entry = Entry {
+static EC2_SPOT_CATALOG_ENTRY: Entry = Entry {
     name: "ec2-spot",
     about: "EC2 Spot interruptions: the node is drained during a two-minute notice, then terminated.",
-    details: DETAILS,
-    settings: &EC2_SETTINGS,
+    details: SPOT_INTERRUPTION_DESCRIPTION,
+    settings: &EC2_SPOT_SETTINGS,
     sources: &[
         "Amazon EC2 user guide, Spot Instance interruption notices",
         "aws/aws-node-termination-handler README; EKS managed node groups and Karpenter do the same",
     ],
 };
-static GCE_ENTRY: Entry = Entry {
+static GCE_SPOT_CATALOG_ENTRY: Entry = Entry {
     name: "gce-spot",
     about: "Compute Engine Spot VM preemption: 30 s notice, of which pods get 15 s to shut down.",
-    details: DETAILS,
-    settings: &GCE_SETTINGS,
+    details: SPOT_INTERRUPTION_DESCRIPTION,
+    settings: &GCE_SPOT_SETTINGS,
     sources: &["GKE documentation, Spot VMs: graceful node shutdown, 15 s for non-critical pods"],
 };
-static AZURE_ENTRY: Entry = Entry {
+static AZURE_SPOT_CATALOG_ENTRY: Entry = Entry {
     name: "azure-spot",
     about: "Azure Spot VM eviction: 30 s notice, during which AKS does not drain the node by itself.",
-    details: DETAILS,
-    settings: &AZURE_SETTINGS,
+    details: SPOT_INTERRUPTION_DESCRIPTION,
+    settings: &AZURE_SPOT_SETTINGS,
     sources: &["Azure documentation, Scheduled Events: Preempt, 30 s", "Azure/AKS issue 3528"],
 };
 
-static EC2_SETTINGS: [Setting; 4] =
+static EC2_SPOT_SETTINGS: [Setting; 4] =
     interruption_settings(("\"2m\"", "Amazon EC2 user guide, Spot Instance interruption notices"), "true");
-static GCE_SETTINGS: [Setting; 4] = interruption_settings(
+static GCE_SPOT_SETTINGS: [Setting; 4] = interruption_settings(
     ("\"15s\"", "GKE documentation, Spot VMs: 30 s, minus 15 s reserved for critical pods"),
     "true",
 );
-static AZURE_SETTINGS: [Setting; 4] =
+static AZURE_SPOT_SETTINGS: [Setting; 4] =
     interruption_settings(("\"30s\"", "Azure documentation, Scheduled Events: Preempt"), "false");
 
 const fn interruption_settings(
     notice_default_and_source: (&'static str, &'static str),
     handled_default: &'static str,
 ) -> [Setting; 4] {
-    const DURATION: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
-    const INTERVAL: Kind = Kind::Duration { min: Span::mins(1), max: Span::mins(24 * 60) };
-    const TIMING_SOURCE: &str = "rollproof's choice: spot interruptions are timed to occur during an upgrade, because \
+    const DURATION_SETTING_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+    const INTERVAL_SETTING_KIND: Kind = Kind::Duration { min: Span::mins(1), max: Span::mins(24 * 60) };
+    const INTERRUPTION_TIMING_SOURCE: &str = "rollproof's choice: spot interruptions are timed to occur during an upgrade, because \
                         real ones are unpredictable";
     [
         unitless_setting(
             "first",
-            DURATION,
+            DURATION_SETTING_KIND,
             "\"5m\"",
             "Time from the start of the run to the first spot interruption notice.",
-            TIMING_SOURCE,
+            INTERRUPTION_TIMING_SOURCE,
         ),
-        unitless_setting("every", INTERVAL, "\"30m\"", "Time between spot interruption notices.", TIMING_SOURCE),
+        unitless_setting(
+            "every",
+            INTERVAL_SETTING_KIND,
+            "\"30m\"",
+            "Time between spot interruption notices.",
+            INTERRUPTION_TIMING_SOURCE,
+        ),
         unitless_setting(
             "notice",
-            DURATION,
+            DURATION_SETTING_KIND,
             notice_default_and_source.0,
             "Time from the interruption notice until the instance is terminated.",
             notice_default_and_source.1,
@@ -101,32 +107,32 @@ const fn interruption_settings(
 #[derive(Clone, Debug)]
 struct InterruptedNode {
     node: NodeId,
-    until: Time,
+    terminate_at: Time,
     drain: Option<Drain>,
 }
 
 #[derive(Clone, Debug)]
 struct SpotInterruptions {
-    next: Time,
-    every: Span,
-    notice: Span,
-    handled: bool,
+    next_notice_at: Time,
+    interval: Span,
+    notice_period: Span,
+    has_termination_handler: bool,
     /// Number of Spot interruption notices so far, so that each gets a new random number to pick its node.
-    count: u64,
-    taken: Vec<InterruptedNode>,
-    numbers: OrderNumbers,
+    notice_count: u64,
+    interrupted_nodes: Vec<InterruptedNode>,
+    command_ids: OrderNumbers,
 }
 
 impl SpotInterruptions {
     fn new(values: &Values) -> SpotInterruptions {
         SpotInterruptions {
-            next: Time::ZERO + values.span("first"),
-            every: values.span("every"),
-            notice: values.span("notice"),
-            handled: values.flag("handled"),
-            count: 0,
-            taken: Vec::new(),
-            numbers: OrderNumbers::default(),
+            next_notice_at: Time::ZERO + values.span("first"),
+            interval: values.span("every"),
+            notice_period: values.span("notice"),
+            has_termination_handler: values.flag("handled"),
+            notice_count: 0,
+            interrupted_nodes: Vec::new(),
+            command_ids: OrderNumbers::default(),
         }
     }
 
@@ -134,58 +140,60 @@ impl SpotInterruptions {
     fn send_interruption_notice(&mut self, turn: &mut Turn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
         let upgraded = |node: &NodeId| seen.instance(*node).pool.is_some_and(|pool| seen.spec.pools[pool].upgrade);
-        let runs = |node: &NodeId| seen.instance(*node).running && !self.taken.iter().any(|taken| taken.node == *node);
+        let runs = |node: &NodeId| {
+            seen.instance(*node).running && !self.interrupted_nodes.iter().any(|taken| taken.node == *node)
+        };
         let workers: Vec<NodeId> = seen.instances().map(|(node, _)| node).filter(upgraded).filter(runs).collect();
-        self.next = now + self.every;
-        self.count += 1;
+        self.next_notice_at = now + self.interval;
+        self.notice_count += 1;
         if workers.is_empty() {
             return;
         }
-        let mut draw = seen.draw(Purpose::Operator, Name::new("spot"), self.count);
+        let mut draw = seen.draw(Purpose::Operator, Name::new("spot"), self.notice_count);
         let node = workers[draw.below(workers.len() as u64) as usize];
         turn.remark(format!(
             "spot interruption notice: node {} will be terminated in {}",
             seen.instance(node).label,
-            self.notice
+            self.notice_period
         ));
-        let settings = DrainSettings { timeout: Some(self.notice), ..DrainSettings::new() };
-        let drain = self.handled.then(|| Drain::cordon_first(node, settings));
-        self.taken.push(InterruptedNode { node, until: now + self.notice, drain });
+        let settings = DrainSettings { timeout: Some(self.notice_period), ..DrainSettings::new() };
+        let drain = self.has_termination_handler.then(|| Drain::cordon_first(node, settings));
+        self.interrupted_nodes.push(InterruptedNode { node, terminate_at: now + self.notice_period, drain });
     }
 
     /// Advances the drains, and terminates each instance whose notice period has ended.
     fn drain_and_terminate_interrupted(&mut self, turn: &mut Turn<'_, '_>) {
         let now = turn.now();
-        for mut taken in std::mem::take(&mut self.taken) {
-            if now >= taken.until {
+        for mut taken in std::mem::take(&mut self.interrupted_nodes) {
+            if now >= taken.terminate_at {
                 turn.give(Command::Terminate(taken.node));
                 continue;
             }
             if taken.drain.as_mut().is_some_and(|drain| drain.step(turn).is_some()) {
                 taken.drain = None;
             }
-            self.taken.push(taken);
+            self.interrupted_nodes.push(taken);
         }
     }
 }
 
 impl Actor for SpotInterruptions {
     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
-        let mut numbers = self.numbers;
+        let mut numbers = self.command_ids;
         let mut turn = Turn::new(seen, answers, orders, &mut numbers);
-        if turn.now() >= self.next {
+        if turn.now() >= self.next_notice_at {
             self.send_interruption_notice(&mut turn);
         }
         self.drain_and_terminate_interrupted(&mut turn);
-        turn.until(self.next);
-        for taken in &self.taken {
-            turn.until(taken.until);
+        turn.until(self.next_notice_at);
+        for taken in &self.interrupted_nodes {
+            turn.until(taken.terminate_at);
             if let Some(drain) = &taken.drain {
                 drain.arm(&mut turn);
             }
         }
         let wait = turn.wait;
-        self.numbers = numbers;
+        self.command_ids = numbers;
         wait
     }
 

@@ -3,7 +3,7 @@
 use super::*;
 use crate::base::{Span, Time};
 use crate::strategy::actor::Actor;
-use crate::strategy::tests::harness::{Harness, cluster_spec, secs};
+use crate::strategy::tests::harness::{Harness, cluster_spec, time_at_secs};
 use crate::world::ids::PoolId;
 use crate::world::spec::Spec;
 use crate::world::store::{Change, NodeReady};
@@ -40,11 +40,11 @@ fn autoscaler_scales_up_at_its_next_scan_for_an_unschedulable_pod() {
     let mut stage = Harness::new(autoscaled_cluster_spec(1), actor_with_defaults("cluster-autoscaler"));
     stage.add_ready_pod_on_node("workers-1");
     stage.add_ready_pod_on_node("workers-1");
-    stage.schedule_action(secs(13), |stage| {
+    stage.schedule_action(time_at_secs(13), |stage| {
         stage.apply_store_change(&Change::CreatePod { set: crate::world::ids::SetId(0) }).expect("a pod of web");
     });
-    stage.run_until(secs(300));
-    assert_eq!(stage.logged_at("order grow workers by place 2"), Some(secs(20)), "{}", stage.transcript());
+    stage.run_until(time_at_secs(300));
+    assert_eq!(stage.logged_at("order grow workers by place 2"), Some(time_at_secs(20)), "{}", stage.transcript());
     assert_eq!(stage.count_logged("order grow workers by place 3"), 0, "one is enough, and it is on its way");
 }
 
@@ -56,7 +56,7 @@ fn autoscaler_removes_a_node_that_is_unneeded_for_ten_minutes() {
     stage.add_ready_pod_on_node("workers-1");
     stage.add_ready_pod_on_node("workers-2");
     stage.set_pdb_disruptions_allowed(3);
-    stage.run_until(secs(3600));
+    stage.run_until(time_at_secs(3600));
     // The empty node is removed as soon as it is due, and then one node whose pod fits on the remaining node.
     assert_eq!(
         stage.logged_at("order retire workers-3").map(|at| at.secs_f64() as u64 / 10),
@@ -79,7 +79,7 @@ fn autoscaler_keeps_a_node_whose_pods_fit_nowhere_else() {
     let mut stage = Harness::new(spec, actor_with_defaults("cluster-autoscaler"));
     stage.add_ready_pod_on_node("workers-1");
     stage.add_ready_pod_on_node("workers-2");
-    stage.run_until(secs(3600));
+    stage.run_until(time_at_secs(3600));
     assert_eq!(stage.log, [], "{}", stage.transcript());
 }
 
@@ -89,7 +89,7 @@ fn autoscaler_keeps_a_node_whose_pod_is_protected_by_a_pdb() {
     let mut stage = Harness::new(autoscaled_cluster_spec(2), actor_with_defaults("cluster-autoscaler"));
     stage.add_ready_pod_on_node("workers-1");
     stage.add_ready_pod_on_node("workers-2");
-    stage.run_until(secs(3600));
+    stage.run_until(time_at_secs(3600));
     assert_eq!(stage.log, [], "{}", stage.transcript());
 }
 
@@ -103,7 +103,7 @@ fn autoscaler_abandons_a_scale_down_that_a_pdb_blocks_for_two_minutes() {
     stage.set_pdb_disruptions_allowed(1);
     // Another client uses up the PDB's allowed disruption between the autoscaler's check and its eviction.
     stage.schedule_action(Time::ZERO + Span::millis(600_005), |stage| stage.set_pdb_disruptions_allowed(0));
-    stage.run_until(secs(800));
+    stage.run_until(time_at_secs(800));
     let transcript = stage.transcript();
     assert_eq!(stage.count_logged("order uncordon workers-1"), 1, "{transcript}");
     let (down, up) = (stage.logged_at("order cordon workers-1"), stage.logged_at("order uncordon workers-1"));
@@ -118,13 +118,13 @@ fn autoscaler_abandons_an_unregistered_instance_and_backs_off_its_group() {
     stage.add_ready_pod_on_node("workers-1");
     stage.add_ready_pod_on_node("workers-1");
     stage.broken_boot = true;
-    stage.schedule_action(secs(5), |stage| {
+    stage.schedule_action(time_at_secs(5), |stage| {
         stage.apply_store_change(&Change::CreatePod { set: crate::world::ids::SetId(0) }).expect("a pod of web");
     });
-    stage.run_until(secs(1500));
+    stage.run_until(time_at_secs(1500));
     let grown: Vec<Time> =
         stage.log.iter().filter(|(_, line)| line.starts_with("order grow")).map(|(at, _)| *at).collect();
-    assert_eq!(grown, [secs(10), secs(10 + 900 + 300)], "{}", stage.transcript());
+    assert_eq!(grown, [time_at_secs(10), time_at_secs(10 + 900 + 300)], "{}", stage.transcript());
     assert_eq!(stage.count_logged("order retire workers-2"), 1);
 }
 
@@ -135,12 +135,12 @@ fn descheduler_evicts_pods_above_a_nodes_even_share_once_per_interval() {
     for _ in 0..3 {
         stage.add_ready_pod_on_node("workers-1");
     }
-    stage.run_until(secs(299));
+    stage.run_until(time_at_secs(299));
     let asked = ["evict web-1", "evict web-2"].map(|pod| stage.count_logged(&format!("order {pod}")));
     assert_eq!(asked, [1, 1], "{}", stage.transcript());
-    let calls = stage.calls;
-    stage.run_until(secs(3600));
-    assert!(stage.calls <= calls + 2, "refused, and nothing changes: it finds what it found");
+    let calls = stage.actor_calls;
+    stage.run_until(time_at_secs(3600));
+    assert!(stage.actor_calls <= calls + 2, "refused, and nothing changes: it finds what it found");
 }
 
 #[test]
@@ -150,7 +150,7 @@ fn descheduler_evicts_nothing_when_no_other_node_is_schedulable() {
     stage.add_ready_pod_on_node("workers-1");
     let node = stage.node_id_by_name("workers-2");
     stage.apply_store_change(&Change::Cordon { node, unschedulable: true }).expect("it exists");
-    stage.run_until(secs(600));
+    stage.run_until(time_at_secs(600));
     assert_eq!(stage.log, [], "{}", stage.transcript());
 }
 
@@ -159,10 +159,10 @@ fn descheduler_evicts_nothing_when_no_other_node_is_schedulable() {
 fn each_auto_repair_applies_its_repair_action_after_its_delay() {
     let sick = |name: &str, until: u64| {
         let mut stage = Harness::new(cluster_spec(1, 3), actor_with_defaults(name));
-        stage.schedule_action(secs(100), |stage| {
+        stage.schedule_action(time_at_secs(100), |stage| {
             stage.set_node_ready(stage.node_id_by_name("workers-2"), NodeReady::Unknown)
         });
-        stage.run_until(secs(until));
+        stage.run_until(time_at_secs(until));
         let acts = stage.log.iter().filter(|(_, line)| line.starts_with("order")).cloned();
         acts.map(|(at, line)| (at.secs_f64() as u64, line)).collect::<Vec<_>>()
     };
@@ -180,7 +180,7 @@ fn each_auto_repair_applies_its_repair_action_after_its_delay() {
 fn aks_runs_its_repair_sequence_three_times_and_then_gives_up() {
     let mut stage = Harness::new(cluster_spec(1, 3), actor_with_defaults("aks-auto-repair"));
     stage.broken_image = true;
-    stage.schedule_action(secs(100), |stage| {
+    stage.schedule_action(time_at_secs(100), |stage| {
         stage.set_node_ready(stage.node_id_by_name("workers-2"), NodeReady::Unknown)
     });
     stage.run_until(Time::ZERO + Span::mins(24 * 60));
@@ -193,7 +193,7 @@ fn aks_runs_its_repair_sequence_three_times_and_then_gives_up() {
 fn eks_repairs_nothing_when_too_much_of_a_group_is_unhealthy() {
     let acts = |sick: &'static [&'static str]| {
         let mut stage = Harness::new(cluster_spec(1, 6), actor_with_defaults("eks-auto-repair"));
-        stage.schedule_action(secs(10), |stage| {
+        stage.schedule_action(time_at_secs(10), |stage| {
             sick.iter().for_each(|label| stage.set_node_ready(stage.node_id_by_name(label), NodeReady::Unknown));
         });
         stage.run_until(Time::ZERO + Span::mins(60));
@@ -208,7 +208,9 @@ fn eks_repairs_nothing_when_too_much_of_a_group_is_unhealthy() {
 fn a_machine_health_check_replaces_machines_that_never_become_nodes() {
     let mut stage = Harness::new(cluster_spec(1, 2), actor_with_defaults("machine-health-check"));
     stage.broken_boot = true;
-    stage.schedule_action(secs(10), |stage| stage.set_node_ready(stage.node_id_by_name("workers-1"), NodeReady::False));
+    stage.schedule_action(time_at_secs(10), |stage| {
+        stage.set_node_ready(stage.node_id_by_name("workers-1"), NodeReady::False)
+    });
     stage.run_until(Time::ZERO + Span::mins(40));
     let replaced = stage.log.iter().filter(|(_, line)| line.starts_with("order terminate")).count();
     // The unhealthy node is replaced after 5 min, and each replacement after another 10 min.

@@ -11,20 +11,20 @@ use crate::world::spec::DoNotDisrupt;
 
 /// How long GKE Autopilot keeps a pod with `safe-to-evict: "false"`. Source: GKE documentation, "Extend the run time of
 /// Autopilot Pods".
-const EXTENDED_RUN_TIME: Span = Span::mins(7 * 24 * 60);
+const AUTOPILOT_EXTENDED_POD_RUN_TIME: Span = Span::mins(7 * 24 * 60);
 
 /// Which annotations an upgrade tool honors, and when.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum HonoredAnnotations {
     Nothing,
     /// Karpenter drift without terminationGracePeriod skips an annotated node, and a node with an annotated pod.
-    Drift,
+    KarpenterDrift,
     /// With terminationGracePeriod, drift skips only annotated nodes. An annotated pod delays the drain.
-    BoundedDrift,
+    KarpenterDriftWithGrace,
     /// Karpenter expiration skips no node. An annotated pod delays the drain.
-    Expiration,
+    KarpenterExpiration,
     /// GKE Autopilot skips a node while it runs an extended-duration pod.
-    Autopilot,
+    GkeAutopilot,
 }
 
 /// An annotation, such as `karpenter.sh/do-not-disrupt`, that currently protects a pod or node from the upgrade tool.
@@ -44,7 +44,12 @@ enum ProtectedObject {
 
 impl HonoredAnnotations {
     pub(crate) const fn is_karpenter(self) -> bool {
-        matches!(self, HonoredAnnotations::Drift | HonoredAnnotations::BoundedDrift | HonoredAnnotations::Expiration)
+        matches!(
+            self,
+            HonoredAnnotations::KarpenterDrift
+                | HonoredAnnotations::KarpenterDriftWithGrace
+                | HonoredAnnotations::KarpenterExpiration
+        )
     }
 
     /// Returns the annotation, if any, that keeps the tool from starting to replace `node` now.
@@ -55,11 +60,11 @@ impl HonoredAnnotations {
     ) -> Option<DisruptionProtection> {
         let mut pods = cluster_view.pods_on(node).iter();
         match self {
-            HonoredAnnotations::Nothing | HonoredAnnotations::Expiration => None,
-            HonoredAnnotations::Drift => node_do_not_disrupt_protection(node, cluster_view)
+            HonoredAnnotations::Nothing | HonoredAnnotations::KarpenterExpiration => None,
+            HonoredAnnotations::KarpenterDrift => node_do_not_disrupt_protection(node, cluster_view)
                 .or_else(|| pods.find_map(|pod| pod_do_not_disrupt_protection(*pod, cluster_view))),
-            HonoredAnnotations::BoundedDrift => node_do_not_disrupt_protection(node, cluster_view),
-            HonoredAnnotations::Autopilot => pods.find_map(|pod| extended_duration_protection(*pod, cluster_view)),
+            HonoredAnnotations::KarpenterDriftWithGrace => node_do_not_disrupt_protection(node, cluster_view),
+            HonoredAnnotations::GkeAutopilot => pods.find_map(|pod| extended_duration_protection(*pod, cluster_view)),
         }
     }
 
@@ -70,10 +75,10 @@ impl HonoredAnnotations {
         cluster_view: &Reported<'_>,
     ) -> Option<DisruptionProtection> {
         match self {
-            HonoredAnnotations::Nothing | HonoredAnnotations::Autopilot => None,
-            HonoredAnnotations::Drift | HonoredAnnotations::BoundedDrift | HonoredAnnotations::Expiration => {
-                pod_do_not_disrupt_protection(pod, cluster_view)
-            }
+            HonoredAnnotations::Nothing | HonoredAnnotations::GkeAutopilot => None,
+            HonoredAnnotations::KarpenterDrift
+            | HonoredAnnotations::KarpenterDriftWithGrace
+            | HonoredAnnotations::KarpenterExpiration => pod_do_not_disrupt_protection(pod, cluster_view),
         }
     }
 }
@@ -108,10 +113,11 @@ fn node_do_not_disrupt_protection(node: NodeId, cluster_view: &Reported<'_>) -> 
 }
 
 fn pod_do_not_disrupt_protection(pod: PodId, cluster_view: &Reported<'_>) -> Option<DisruptionProtection> {
-    let lasts = match cluster_view.store().layout().workload(cluster_view.store().pods().app(pod)).do_not_disrupt? {
-        DoNotDisrupt::Always => None,
-        DoNotDisrupt::For(span) => Some(span),
-    };
+    let lasts =
+        match cluster_view.store().layout().workload_layout(cluster_view.store().pods().app(pod)).do_not_disrupt? {
+            DoNotDisrupt::Always => None,
+            DoNotDisrupt::For(span) => Some(span),
+        };
     Some(DisruptionProtection {
         until: protected_until(pod, lasts, cluster_view)?,
         subject: ProtectedObject::DoNotDisruptPod(pod),
@@ -120,15 +126,17 @@ fn pod_do_not_disrupt_protection(pod: PodId, cluster_view: &Reported<'_>) -> Opt
 
 fn extended_duration_protection(pod: PodId, cluster_view: &Reported<'_>) -> Option<DisruptionProtection> {
     let is_annotated =
-        cluster_view.store().layout().workload(cluster_view.store().pods().app(pod)).safe_to_evict == Some(false);
+        cluster_view.store().layout().workload_layout(cluster_view.store().pods().app(pod)).safe_to_evict
+            == Some(false);
     if !is_annotated || cluster_view.is_of_daemon_set(pod) {
         return None;
     }
-    let until = protected_until(pod, Some(EXTENDED_RUN_TIME), cluster_view)?;
+    let until = protected_until(pod, Some(AUTOPILOT_EXTENDED_POD_RUN_TIME), cluster_view)?;
     Some(DisruptionProtection { until, subject: ProtectedObject::ExtendedDurationPod(pod) })
 }
 
-/// The end of a protection that `duration` from the pod's creation. `None` if it is over, or if the pod is terminating.
+/// Returns when a pod's disruption protection expires: `duration` after its creation, or never without a duration.
+/// Returns `None` if the protection has expired or the pod is terminating.
 fn protected_until(pod: PodId, duration: Option<Span>, cluster_view: &Reported<'_>) -> Option<Time> {
     let object = cluster_view.pod(pod).filter(|object| object.is_live() && object.deleting.is_none())?;
     Some(duration.map_or(Time::NEVER, |span| object.created + span)).filter(|until| cluster_view.now < *until)

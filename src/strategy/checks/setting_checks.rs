@@ -37,10 +37,10 @@ impl SettingProblem {
     }
 }
 
-/// Checks a built-in strategy's settings. `nodes` is the size of the largest node pool that they apply to.
-pub(crate) fn check_settings(values: &Values, nodes: u32) -> Vec<SettingProblem> {
+/// Checks a built-in strategy's settings. `largest_pool_size` is the size of the largest node pool that they apply to.
+pub(crate) fn check_settings(values: &Values, largest_pool_size: u32) -> Vec<SettingProblem> {
     let found = match values.entry().name {
-        "eks-managed" | "eks-managed-minimal" => vec![check_eks_max_unavailable(values, nodes)],
+        "eks-managed" | "eks-managed-minimal" => vec![check_eks_max_unavailable(values, largest_pool_size)],
         // Source: terraform-provider-google documentation, google_container_node_pool, upgrade_settings.
         "gke-surge" => {
             vec![
@@ -56,7 +56,7 @@ pub(crate) fn check_settings(values: &Values, nodes: u32) -> Vec<SettingProblem>
             [check_aks_settings(values), vec![check_maintenance_window_length(values, "window_lasts")]].concat()
         }
         // Source: AKS documentation, blue-green-node-pool-upgrade.
-        "aks-blue-green" => vec![check_nonzero(values, "drain_batch_size")],
+        "aks-blue-green" => vec![check_setting_is_nonzero(values, "drain_batch_size")],
         // Source: gardener/gardener pkg/api/core/validation/shoot.go.
         "gardener-mcm" => vec![check_surge_or_unavailable_nonzero(values, "Gardener")],
         // Source: kubermatic/machine-controller pkg/admission/machinedeployments_validation.go.
@@ -72,14 +72,14 @@ pub(crate) fn check_settings(values: &Values, nodes: u32) -> Vec<SettingProblem>
             vec![check_surge_or_unavailable_nonzero(values, "kOps").filter(|_| is_explicit).map(downgrade_to_warning)]
         }
         "karpenter-drift" => vec![check_schedule_duration(values)],
-        "karpenter-expiration" => vec![check_nonzero(values, "of_one_age")],
-        "canary-pool" => vec![check_nonzero(values, "canary")],
+        "karpenter-expiration" => vec![check_setting_is_nonzero(values, "of_one_age")],
+        "canary-pool" => vec![check_setting_is_nonzero(values, "canary")],
         _ => Vec::new(),
     };
     found.into_iter().flatten().collect()
 }
 
-fn check_nonzero(values: &Values, key: &'static str) -> Option<SettingProblem> {
+fn check_setting_is_nonzero(values: &Values, key: &'static str) -> Option<SettingProblem> {
     let message = || format!("`{key}` cannot be 0 with strategy `{}`", values.entry().name);
     is_zero(values.int_or_percent(key)).then(|| SettingProblem::error(key, message(), "set it to at least 1 or \"1%\""))
 }
@@ -91,27 +91,30 @@ fn check_surge_or_unavailable_nonzero(values: &Values, tool: &str) -> Option<Set
     is_stuck.then(|| SettingProblem::error("max_surge", message, "set one of them to at least 1"))
 }
 
-/// Turns an error from [`check_surge_or_unavailable_nonzero`] into a warning.
+/// Turns an error from [`check_surge_or_unavailable_nonzero`] into a warning that `max_unavailable` is simulated as 1.
 fn downgrade_to_warning(problem: SettingProblem) -> SettingProblem {
     let message = format!("{}; `max_unavailable` is simulated as 1", problem.message);
     SettingProblem { severity: Severity::Warning, message, ..problem }
 }
 
 fn check_eks_max_unavailable(values: &Values, pool_size: u32) -> Option<SettingProblem> {
-    const KEY: &str = "max_unavailable";
-    let amount = values.int_or_percent(KEY);
+    const MAX_UNAVAILABLE_SETTING_KEY: &str = "max_unavailable";
+    let amount = values.int_or_percent(MAX_UNAVAILABLE_SETTING_KEY);
     let count = amount.of_rounding_up(pool_size);
     match amount {
         IntOrPercent::Int(_) if count > EKS_MAX_UNAVAILABLE => {
-            let message = format!("EKS does not allow `{KEY}` above {EKS_MAX_UNAVAILABLE}");
-            Some(SettingProblem::error(KEY, message, "set it to at most 100"))
+            let message = format!("EKS does not allow `{MAX_UNAVAILABLE_SETTING_KEY}` above {EKS_MAX_UNAVAILABLE}");
+            Some(SettingProblem::error(MAX_UNAVAILABLE_SETTING_KEY, message, "set it to at most 100"))
         }
         IntOrPercent::Percent(_) if count > EKS_MAX_UNAVAILABLE => {
-            let message =
-                format!("`{KEY}` is simulated as {count} nodes, but EKS updates at most {EKS_MAX_UNAVAILABLE}");
-            Some(SettingProblem::warning(KEY, message, "set it to 100 for this node pool"))
+            let message = format!(
+                "`{MAX_UNAVAILABLE_SETTING_KEY}` is simulated as {count} nodes, but EKS updates at most {EKS_MAX_UNAVAILABLE}"
+            );
+            Some(SettingProblem::warning(MAX_UNAVAILABLE_SETTING_KEY, message, "set it to 100 for this node pool"))
         }
-        IntOrPercent::Int(_) | IntOrPercent::Percent(_) => check_nonzero(values, KEY),
+        IntOrPercent::Int(_) | IntOrPercent::Percent(_) => {
+            check_setting_is_nonzero(values, MAX_UNAVAILABLE_SETTING_KEY)
+        }
     }
 }
 
@@ -133,8 +136,8 @@ fn check_aks_settings(values: &Values) -> Vec<Option<SettingProblem>> {
     vec![check_surge_or_unavailable_nonzero(values, "AKS"), fallback, blocked]
 }
 
-/// Warns about a maintenance window that is too short. It is no error, because the simulation still shows how many
-/// hours the upgrade needs.
+/// Warns about a maintenance window that is too short. This is not an error, because the simulation still shows how
+/// many hours the upgrade needs.
 fn check_maintenance_window_length(values: &Values, key: &'static str) -> Option<SettingProblem> {
     let lasts = values.span(key);
     let message = format!(

@@ -11,20 +11,20 @@ use crate::world::store::{NodeReady, Phase};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum InstanceGroupKey {
     /// A control-plane node; each has its own instance group.
-    Master(MasterId),
+    ControlPlane(MasterId),
     /// A worker node pool.
     Pool(PoolId),
 }
 
 impl InstanceGroupKey {
-    /// Returns the instance group of `machine`, if it has one.
-    pub(crate) fn for_instance(machine: &Instance) -> Option<InstanceGroupKey> {
-        machine.master.map(InstanceGroupKey::Master).or(machine.pool.map(InstanceGroupKey::Pool))
+    /// Returns the instance group of `instance`, if it has one.
+    pub(crate) fn for_instance(instance: &Instance) -> Option<InstanceGroupKey> {
+        instance.master.map(InstanceGroupKey::ControlPlane).or(instance.pool.map(InstanceGroupKey::Pool))
     }
     /// Returns the group's current desired capacity (kops `TargetSize`).
     fn target_size(self, cluster_view: &Reported<'_>) -> u32 {
         match self {
-            InstanceGroupKey::Master(_) => 1,
+            InstanceGroupKey::ControlPlane(_) => 1,
             InstanceGroupKey::Pool(pool) => cluster_view.size(pool),
         }
     }
@@ -36,15 +36,15 @@ pub(crate) enum RelevantInstanceGroups {
     /// Failures in any instance group (up to kOps 1.17).
     All,
     /// Failures in the control plane, in this group, or not tied to any group (kops `hasFailureRelevantToGroup`).
-    To(InstanceGroupKey),
+    RelevantTo(InstanceGroupKey),
 }
 
 impl RelevantInstanceGroups {
     fn includes_pool(self, pool: PoolId) -> bool {
         match self {
             RelevantInstanceGroups::All => true,
-            RelevantInstanceGroups::To(InstanceGroupKey::Master(_)) => false,
-            RelevantInstanceGroups::To(InstanceGroupKey::Pool(own)) => own == pool,
+            RelevantInstanceGroups::RelevantTo(InstanceGroupKey::ControlPlane(_)) => false,
+            RelevantInstanceGroups::RelevantTo(InstanceGroupKey::Pool(own)) => own == pool,
         }
     }
 }
@@ -53,17 +53,17 @@ impl RelevantInstanceGroups {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ValidationFailure {
     /// The API server is not responding.
-    Silent,
+    ApiUnreachable,
     /// An instance group has fewer running instances than its target size.
-    TooFew { group: InstanceGroupKey, running: u32, target: u32 },
+    TooFewInstances { group: InstanceGroupKey, running: u32, target: u32 },
     /// An instance has no Node object.
     NotJoined(NodeId),
     /// A node is not Ready.
     NotReady(NodeId),
     /// The API server, controller manager or scheduler pod on a control-plane node is not Ready.
-    StaticPods(MasterId),
+    StaticPodNotReady(MasterId),
     /// A system-critical pod is not running and Ready.
-    Critical(PodId),
+    CriticalPodNotReady(PodId),
 }
 
 impl ValidationFailure {
@@ -71,20 +71,20 @@ impl ValidationFailure {
     pub(crate) fn message(self, cluster_view: &Reported<'_>) -> String {
         let label = |node| &cluster_view.instance(node).label;
         match self {
-            ValidationFailure::Silent => "the API server is not responding".to_owned(),
-            ValidationFailure::TooFew { group, running, target } => {
+            ValidationFailure::ApiUnreachable => "the API server is not responding".to_owned(),
+            ValidationFailure::TooFewInstances { group, running, target } => {
                 let name = match group {
-                    InstanceGroupKey::Master(master) => format!("of control-plane node {}", master.0 + 1),
+                    InstanceGroupKey::ControlPlane(master) => format!("of control-plane node {}", master.0 + 1),
                     InstanceGroupKey::Pool(pool) => format!("`{}`", cluster_view.spec.pools[pool].name),
                 };
                 format!("node group {name} has {running} of {target} instances running")
             }
             ValidationFailure::NotJoined(node) => format!("instance {} has not joined the cluster", label(node)),
             ValidationFailure::NotReady(node) => format!("node {} is not ready", label(node)),
-            ValidationFailure::StaticPods(master) => {
+            ValidationFailure::StaticPodNotReady(master) => {
                 format!("the static pods of control-plane node {} are not ready", master.0 + 1)
             }
-            ValidationFailure::Critical(pod) => match cluster_view.pod(pod) {
+            ValidationFailure::CriticalPodNotReady(pod) => match cluster_view.pod(pod) {
                 Some(_) => format!(
                     "system-critical pod {} is not ready",
                     cluster_view.store().pod_label(pod, cluster_view.spec)
@@ -98,9 +98,9 @@ impl ValidationFailure {
 /// Cached result of validating the instances, which stays valid until one of them changes.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ValidationCache {
-    at: Option<(u64, Option<ValidationFailure>)>,
+    cached_result: Option<(u64, Option<ValidationFailure>)>,
     /// The change counter of the cloud instances (`Reported::fleet`) when the result was cached.
-    fleet: Option<u64>,
+    instance_change_count: Option<u64>,
 }
 
 impl ValidationCache {
@@ -110,11 +110,14 @@ impl ValidationCache {
         cluster_view: &Reported<'_>,
         scope: RelevantInstanceGroups,
     ) -> Option<ValidationFailure> {
-        let last = self.at.and_then(|(_, found)| found).filter(|_| cluster_view.api.is_ok() && !cluster_view.flattered);
+        let last = self
+            .cached_result
+            .and_then(|(_, found)| found)
+            .filter(|_| cluster_view.api.is_ok() && !cluster_view.flattered);
         let node = match last {
-            Some(ValidationFailure::TooFew { group, target, .. })
-                if self.fleet.is_some()
-                    && self.fleet == cluster_view.fleet
+            Some(ValidationFailure::TooFewInstances { group, target, .. })
+                if self.instance_change_count.is_some()
+                    && self.instance_change_count == cluster_view.fleet
                     && target == group.target_size(cluster_view) =>
             {
                 return last;
@@ -136,12 +139,12 @@ impl ValidationCache {
         if cluster_view.api.is_err() || cluster_view.flattered {
             return first_validation_failure(cluster_view, scope);
         }
-        let machines = match (self.at, cluster_view.mark) {
+        let machines = match (self.cached_result, cluster_view.mark) {
             (Some((at, found)), Some(mark)) if at == mark => found,
             (_, mark) => {
                 let found = first_instance_group_failure(cluster_view, scope);
-                self.fleet = cluster_view.fleet;
-                self.at = mark.map(|mark| (mark, found));
+                self.instance_change_count = cluster_view.fleet;
+                self.cached_result = mark.map(|mark| (mark, found));
                 found
             }
         };
@@ -155,7 +158,7 @@ pub(crate) fn first_validation_failure(
     scope: RelevantInstanceGroups,
 ) -> Option<ValidationFailure> {
     if cluster_view.api.is_err() {
-        return Some(ValidationFailure::Silent);
+        return Some(ValidationFailure::ApiUnreachable);
     }
     if cluster_view.flattered {
         return None;
@@ -168,17 +171,22 @@ fn first_instance_group_failure(
     cluster_view: &Reported<'_>,
     scope: RelevantInstanceGroups,
 ) -> Option<ValidationFailure> {
-    let masters: Vec<NodeId> = cluster_view.census.members(None).collect();
+    let masters: Vec<NodeId> = cluster_view.instance_index.members(None).collect();
     let of_master = |master: MasterId| {
         let members = masters.iter().copied().filter(|node| cluster_view.instance(*node).master == Some(master));
-        instance_group_failure(cluster_view, InstanceGroupKey::Master(master), members.clone().count() as u32, members)
+        instance_group_failure(
+            cluster_view,
+            InstanceGroupKey::ControlPlane(master),
+            members.clone().count() as u32,
+            members,
+        )
     };
     let of_pool = |pool: PoolId| {
         instance_group_failure(
             cluster_view,
             InstanceGroupKey::Pool(pool),
-            cluster_view.census.group_size(Some(pool)),
-            cluster_view.census.members(Some(pool)),
+            cluster_view.instance_index.group_size(Some(pool)),
+            cluster_view.instance_index.members(Some(pool)),
         )
     };
     let found = (0..cluster_view.spec.control_plane.replicas).map(MasterId).find_map(of_master);
@@ -195,11 +203,11 @@ fn node_validation_failure(cluster_view: &Reported<'_>, node: NodeId) -> Option<
 
 fn critical_pod_failure(cluster_view: &Reported<'_>) -> Option<ValidationFailure> {
     let failed = |pod: &PodId| !cluster_view.pod(*pod).is_none_or(is_critical_pod_healthy);
-    cluster_view.critical_pods().find(failed).map(ValidationFailure::Critical)
+    cluster_view.critical_pods().find(failed).map(ValidationFailure::CriticalPodNotReady)
 }
 
-/// Validates an instance group with `running_count` instances. Its nodes are checked only if none is missing, which is
-/// rare during a large rolling update.
+/// Validates an instance group with `running_count` instances. Its nodes are checked only if no instance is missing,
+/// which skips most checks during a large rolling update.
 fn instance_group_failure(
     cluster_view: &Reported<'_>,
     group: InstanceGroupKey,
@@ -208,13 +216,13 @@ fn instance_group_failure(
 ) -> Option<ValidationFailure> {
     let target = group.target_size(cluster_view);
     if running_count < target {
-        return Some(ValidationFailure::TooFew { group, running: running_count, target });
+        return Some(ValidationFailure::TooFewInstances { group, running: running_count, target });
     }
     members.find_map(|node| node_validation_failure(cluster_view, node)).or(match group {
-        InstanceGroupKey::Master(master) if !cluster_view.static_pods_ready(master) => {
-            Some(ValidationFailure::StaticPods(master))
+        InstanceGroupKey::ControlPlane(master) if !cluster_view.static_pods_ready(master) => {
+            Some(ValidationFailure::StaticPodNotReady(master))
         }
-        InstanceGroupKey::Master(_) | InstanceGroupKey::Pool(_) => None,
+        InstanceGroupKey::ControlPlane(_) | InstanceGroupKey::Pool(_) => None,
     })
 }
 

@@ -112,28 +112,28 @@ pub struct Series {
 /// `ValidateMetric`: more than one measurement needs an interval.
 pub fn series_check(values: &Values) -> Result<(), String> {
     let interval = values.span("interval");
-    if !interval.is_zero() && interval < SHORTEST_INTERVAL {
+    if !interval.is_zero() && interval < MIN_MEASUREMENT_INTERVAL {
         return Err("`interval` must be at least 1s, or 0s for a single measurement".to_owned());
     }
     Ok(())
 }
 
 /// Minimum interval between measurements. Our choice, because query windows are whole seconds.
-const SHORTEST_INTERVAL: Span = Span::secs(1);
+const MIN_MEASUREMENT_INTERVAL: Span = Span::secs(1);
 /// Delay before a measurement that returned no data is retried. Source: argo-rollouts `analysis.go`,
 /// `DefaultErrorRetryInterval`.
-const ERROR_RETRY: Span = Span::secs(10);
+const MEASUREMENT_ERROR_RETRY_DELAY: Span = Span::secs(10);
 
-/// An analysis in progress.
+/// A rollout's metric analysis in progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Running {
-    next: Time,
-    made: u32,
-    failed: u32,
-    errors: u32,
+    next_measurement_at: Time,
+    measurement_count: u32,
+    failed_measurements: u32,
+    consecutive_errors: u32,
 }
 
-/// The status of an analysis.
+/// The status of a rollout's metric analysis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// Still running; the next measurement is due at this time.
@@ -147,7 +147,7 @@ pub enum Verdict {
 impl Running {
     /// Starts an analysis whose first measurement is due at `now`.
     pub fn new(now: Time) -> Running {
-        Running { next: now, made: 0, failed: 0, errors: 0 }
+        Running { next_measurement_at: now, measurement_count: 0, failed_measurements: 0, consecutive_errors: 0 }
     }
 
     /// Takes a measurement if one is due and returns the analysis status. An `endless` (background) analysis can fail,
@@ -160,29 +160,33 @@ impl Running {
         ordinal: &mut u64,
         turn: &Turn<'_, '_>,
     ) -> Verdict {
-        if turn.now() < self.next {
-            return Verdict::Open(self.next);
+        if turn.now() < self.next_measurement_at {
+            return Verdict::Open(self.next_measurement_at);
         }
         *ordinal += 1;
         match series.bounds.measure(app, name, set, *ordinal, turn) {
             Finding::NoData => {
-                self.errors += 1;
-                self.next = turn.now() + ERROR_RETRY;
-                return if self.errors > series.error_limit { Verdict::Failed } else { Verdict::Open(self.next) };
+                self.consecutive_errors += 1;
+                self.next_measurement_at = turn.now() + MEASUREMENT_ERROR_RETRY_DELAY;
+                return if self.consecutive_errors > series.error_limit {
+                    Verdict::Failed
+                } else {
+                    Verdict::Open(self.next_measurement_at)
+                };
             }
-            Finding::Failed => self.failed += 1,
+            Finding::Failed => self.failed_measurements += 1,
             Finding::Passed => {}
         }
-        self.errors = 0;
-        self.made += 1;
-        self.next = turn.now() + series.interval;
+        self.consecutive_errors = 0;
+        self.measurement_count += 1;
+        self.next_measurement_at = turn.now() + series.interval;
         let single = series.interval.is_zero() && !endless;
-        if self.failed > series.failure_limit {
+        if self.failed_measurements > series.failure_limit {
             Verdict::Failed
-        } else if !endless && (single || self.made >= series.count) {
+        } else if !endless && (single || self.measurement_count >= series.count) {
             Verdict::Passed
         } else {
-            Verdict::Open(self.next)
+            Verdict::Open(self.next_measurement_at)
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Argo Rollouts canary: weight, pause, analysis and scale steps. Traffic is split by a router or by pod counts.
 
 use super::analysis::{Running, Series, Verdict, series_check};
-use super::argo_settings::{ENTRY, read_metric_analysis_config};
+use super::argo_settings::{ARGO_CANARY_CATALOG_ENTRY, read_metric_analysis_config};
 use super::counts::{Count, count, split, toward};
 use super::hand::Hand;
 use super::steps::{Step, steps};
@@ -18,7 +18,7 @@ use crate::world::store::Delivery;
 
 /// The `argo-canary` rollout tool.
 pub static ARGO_CANARY: DeliveryEntry = DeliveryEntry {
-    entry: &ENTRY,
+    entry: &ARGO_CANARY_CATALOG_ENTRY,
     check: validate_settings,
     build: |asked, values| Box::new(CanaryController::new(asked, values)),
     owns_sets: true,
@@ -35,24 +35,22 @@ fn validate_settings(values: &Values) -> Result<(), String> {
     series_check(values)
 }
 
-/// The canary rollout's parsed settings.
 #[derive(Clone, Debug)]
 struct CanarySettings {
     steps: Vec<Step>,
-    router: bool,
-    surge: IntOrPercent,
-    unavailable: IntOrPercent,
-    dynamic_stable: bool,
-    background: bool,
-    series: Series,
+    has_traffic_router: bool,
+    max_surge: IntOrPercent,
+    max_unavailable: IntOrPercent,
+    dynamic_stable_scale: bool,
+    has_background_analysis: bool,
+    analysis: Series,
     scale_down_delay: Span,
     abort_delay: Span,
-    deadline: Span,
-    deadline_aborts: bool,
+    progress_deadline: Span,
+    aborts_at_deadline: bool,
     min_ready: Span,
 }
 
-/// The state of a canary rollout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum CanaryState {
     /// The rollout has not started yet.
@@ -60,11 +58,11 @@ enum CanaryState {
     /// The canary ReplicaSet is being created.
     Creating,
     /// Running the step with this index, since the given time.
-    At(usize, Time),
+    RunningStep(usize, Time),
     /// All steps are done, and the canary is being scaled to take all traffic.
     Promoting,
     /// The router stopped sending traffic to the old ReplicaSet at this time.
-    Left(Time),
+    TrafficSwitched(Time),
     /// The rollout was aborted at this time.
     Aborted(Time),
     /// The rollout has finished.
@@ -73,24 +71,24 @@ enum CanaryState {
 
 #[derive(Clone, Debug)]
 struct CanaryController {
-    asked: Asked,
+    request: Asked,
     name: Name,
-    is: CanarySettings,
-    numbers: OrderNumbers,
-    hand: Hand,
-    stage: CanaryState,
+    settings: CanarySettings,
+    command_ids: OrderNumbers,
+    write_queue: Hand,
+    state: CanaryState,
     stable: SetId,
     canary: SetId,
     /// The canary's desired and currently applied traffic weights, in percent.
-    weight: (u32, u32),
+    desired_and_applied_weight: (u32, u32),
     /// Canary replica count from a `scale` step, which overrides the count derived from the weight.
-    scale: Option<u32>,
-    running: Option<Running>,
-    background: Option<Running>,
-    measured: u64,
-    /// The last observed progress, for the progress deadline.
+    canary_replica_override: Option<u32>,
+    step_analysis: Option<Running>,
+    background_analysis: Option<Running>,
+    measurement_count: u64,
+    /// The rollout's last observed progress, from which the progress deadline is measured.
     progress: LastRolloutProgress,
-    late: bool,
+    reported_deadline_exceeded: bool,
 }
 
 /// The time and replica counts of a rollout's last progress, from which the progress deadline runs. Progress is more
@@ -99,14 +97,14 @@ struct CanaryController {
 #[derive(Clone, Copy, Debug)]
 struct LastRolloutProgress {
     at: Time,
-    available: u32,
-    stable: u32,
+    available_canary_pods: u32,
+    stable_pods: u32,
 }
 
 /// What to do after one reconcile step.
 enum ReconcileResult {
     /// Reconcile again immediately.
-    Again,
+    RequeueNow,
     /// Wait for the registered wake-up conditions.
     Wait,
 }
@@ -115,46 +113,46 @@ impl CanaryController {
     fn new(request: &Asked, values: &Values) -> CanaryController {
         let is = CanarySettings {
             steps: steps(values.text("steps")).unwrap_or_default(),
-            router: values.choice("router") == "mesh",
-            surge: values.int_or_percent("max_surge"),
-            unavailable: values.int_or_percent("max_unavailable"),
-            dynamic_stable: values.flag("dynamic_stable_scale"),
-            background: values.flag("background"),
-            series: read_metric_analysis_config(values),
+            has_traffic_router: values.choice("router") == "mesh",
+            max_surge: values.int_or_percent("max_surge"),
+            max_unavailable: values.int_or_percent("max_unavailable"),
+            dynamic_stable_scale: values.flag("dynamic_stable_scale"),
+            has_background_analysis: values.flag("background"),
+            analysis: read_metric_analysis_config(values),
             scale_down_delay: values.span("scale_down_delay"),
             abort_delay: values.span("abort_scale_down_delay"),
-            deadline: values.span("progress_deadline"),
-            deadline_aborts: values.flag("progress_deadline_abort"),
+            progress_deadline: values.span("progress_deadline"),
+            aborts_at_deadline: values.flag("progress_deadline_abort"),
             min_ready: values.span("min_ready"),
         };
         CanaryController {
-            asked: request.clone(),
+            request: request.clone(),
             name: Name::new("rollout").with(Name::new(&request.name)),
-            is,
-            numbers: OrderNumbers::default(),
-            hand: Hand::default(),
-            stage: CanaryState::Idle,
+            settings: is,
+            command_ids: OrderNumbers::default(),
+            write_queue: Hand::default(),
+            state: CanaryState::Idle,
             stable: SetId(0),
             canary: SetId(0),
-            weight: (0, 0),
-            scale: None,
-            running: None,
-            background: None,
-            measured: 0,
-            progress: LastRolloutProgress { at: Time::ZERO, available: 0, stable: 0 },
-            late: false,
+            desired_and_applied_weight: (0, 0),
+            canary_replica_override: None,
+            step_analysis: None,
+            background_analysis: None,
+            measurement_count: 0,
+            progress: LastRolloutProgress { at: Time::ZERO, available_canary_pods: 0, stable_pods: 0 },
+            reported_deadline_exceeded: false,
         }
     }
 
     fn send_command(&mut self, delivery: Delivery) {
-        self.hand.write(Command::Deliver(self.asked.app, delivery));
+        self.write_queue.write(Command::Deliver(self.request.app, delivery));
     }
     fn deployment_replica_count(&self, turn: &Turn<'_, '_>) -> u32 {
-        turn.seen.store().deployments().now(self.asked.app).replicas
+        turn.seen.store().deployments().now(self.request.app).replicas
     }
     fn canary_and_stable_counts(&self, turn: &mut Turn<'_, '_>) -> (Count, Count) {
-        let (canary, at) = count(self.asked.app, self.canary, self.is.min_ready, turn.seen);
-        let (stable, then) = count(self.asked.app, self.stable, self.is.min_ready, turn.seen);
+        let (canary, at) = count(self.request.app, self.canary, self.settings.min_ready, turn.seen);
+        let (stable, then) = count(self.request.app, self.stable, self.settings.min_ready, turn.seen);
         turn.until(at.min(then));
         (canary, stable)
     }
@@ -162,19 +160,26 @@ impl CanaryController {
     /// Resolves maxSurge and maxUnavailable to pod counts, for a rollout without a traffic router. If both are zero,
     /// one pod may be unavailable.
     fn max_surge_and_unavailable(&self, replicas: u32) -> (u32, u32) {
-        let limits = (self.is.surge.of_rounding_up(replicas), self.is.unavailable.of_rounding_down(replicas));
+        let limits = (
+            self.settings.max_surge.of_rounding_up(replicas),
+            self.settings.max_unavailable.of_rounding_down(replicas),
+        );
         if limits == (0, 0) { (0, 1) } else { limits }
     }
 
     /// Returns the desired canary and stable replica counts for the current weight.
     fn desired_canary_and_stable(&self, replicas: u32) -> (u32, u32) {
         let share = |percent: u32| (u64::from(replicas) * u64::from(percent)).div_ceil(100) as u32;
-        match self.is.router {
+        match self.settings.has_traffic_router {
             true => {
-                let stable = if self.is.dynamic_stable { share(100 - self.weight.1) } else { replicas };
-                (self.scale.unwrap_or_else(|| share(self.weight.0)), stable)
+                let stable = if self.settings.dynamic_stable_scale {
+                    share(100 - self.desired_and_applied_weight.1)
+                } else {
+                    replicas
+                };
+                (self.canary_replica_override.unwrap_or_else(|| share(self.desired_and_applied_weight.0)), stable)
             }
-            false => split(replicas, self.weight.0, self.max_surge_and_unavailable(replicas).0 > 0),
+            false => split(replicas, self.desired_and_applied_weight.0, self.max_surge_and_unavailable(replicas).0 > 0),
         }
     }
 
@@ -183,11 +188,11 @@ impl CanaryController {
     fn scale_replica_sets_towards(&mut self, target_counts: (u32, u32), turn: &mut Turn<'_, '_>) -> bool {
         let replicas = self.deployment_replica_count(turn);
         let (canary, stable) = self.canary_and_stable_counts(turn);
-        if canary.available > self.progress.available || stable.spec < self.progress.stable {
+        if canary.available > self.progress.available_canary_pods || stable.spec < self.progress.stable_pods {
             self.progress.at = turn.now();
         }
-        (self.progress.available, self.progress.stable) = (canary.available, stable.spec);
-        let limits = match self.is.router {
+        (self.progress.available_canary_pods, self.progress.stable_pods) = (canary.available, stable.spec);
+        let limits = match self.settings.has_traffic_router {
             // With a traffic router, the ReplicaSets scale independently, so use limits that never bind.
             true => (target_counts.0 + replicas, replicas),
             false => self.max_surge_and_unavailable(replicas),
@@ -201,36 +206,36 @@ impl CanaryController {
     }
 
     fn reconcile(&mut self, turn: &mut Turn<'_, '_>) -> ReconcileResult {
-        match self.stage {
-            CanaryState::Idle if turn.now() < self.asked.at => {
-                turn.until(self.asked.at);
+        match self.state {
+            CanaryState::Idle if turn.now() < self.request.at => {
+                turn.until(self.request.at);
                 ReconcileResult::Wait
             }
             CanaryState::Idle => {
-                let deployment = turn.seen.store().deployments().now(self.asked.app);
+                let deployment = turn.seen.store().deployments().now(self.request.app);
                 self.stable = deployment.sets[0];
                 self.send_command(Delivery::Create { template: deployment.template + 1 });
-                turn.orders.rollouts.push((self.asked.app, RolloutStage::Began, 0));
-                self.stage = CanaryState::Creating;
-                ReconcileResult::Again
+                turn.orders.rollouts.push((self.request.app, RolloutStage::Began, 0));
+                self.state = CanaryState::Creating;
+                ReconcileResult::RequeueNow
             }
             CanaryState::Creating => {
-                let Some(set) = turn.seen.store().set_beside(self.asked.app) else { return ReconcileResult::Wait };
+                let Some(set) = turn.seen.store().set_beside(self.request.app) else { return ReconcileResult::Wait };
                 self.canary = set;
-                if self.is.router {
+                if self.settings.has_traffic_router {
                     self.send_command(Delivery::Weigh { set, percent: 0 });
                 }
                 self.progress = LastRolloutProgress { at: turn.now(), ..self.progress };
-                self.stage = CanaryState::At(0, turn.now());
-                ReconcileResult::Again
+                self.state = CanaryState::RunningStep(0, turn.now());
+                ReconcileResult::RequeueNow
             }
-            CanaryState::At(step, since) => self.reconcile_canary_step(step, since, turn),
+            CanaryState::RunningStep(step, since) => self.reconcile_canary_step(step, since, turn),
             CanaryState::Promoting => self.promote_canary(turn),
-            CanaryState::Left(at) if turn.now() < at + self.is.scale_down_delay => {
-                turn.until(at + self.is.scale_down_delay);
+            CanaryState::TrafficSwitched(at) if turn.now() < at + self.settings.scale_down_delay => {
+                turn.until(at + self.settings.scale_down_delay);
                 ReconcileResult::Wait
             }
-            CanaryState::Left(_) => {
+            CanaryState::TrafficSwitched(_) => {
                 let replicas = self.deployment_replica_count(turn);
                 self.scale_and_finish_rollout((replicas, 0), Ok(()), turn)
             }
@@ -243,26 +248,26 @@ impl CanaryController {
         if let Some(next) = self.run_background_analysis(turn) {
             return next;
         }
-        let Some(asked) = self.is.steps.get(step).copied() else {
-            (self.stage, self.scale) = (CanaryState::Promoting, None);
-            return ReconcileResult::Again;
+        let Some(asked) = self.settings.steps.get(step).copied() else {
+            (self.state, self.canary_replica_override) = (CanaryState::Promoting, None);
+            return ReconcileResult::RequeueNow;
         };
         match asked {
-            Step::Weight(percent) => self.weight.0 = percent,
-            Step::Scale(pods) if self.is.router => self.scale = Some(pods),
+            Step::Weight(percent) => self.desired_and_applied_weight.0 = percent,
+            Step::Scale(pods) if self.settings.has_traffic_router => self.canary_replica_override = Some(pods),
             Step::Scale(_) | Step::Pause(_) | Step::Analysis => {}
         }
         let wanted = self.desired_canary_and_stable(self.deployment_replica_count(turn));
         if !self.scale_replica_sets_towards(wanted, turn) {
             return self.wait_for_pods(turn);
         }
-        if self.weight.0 != self.weight.1 {
-            return self.set_canary_weight(self.weight.0, turn);
+        if self.desired_and_applied_weight.0 != self.desired_and_applied_weight.1 {
+            return self.set_canary_weight(self.desired_and_applied_weight.0, turn);
         }
         match asked {
             Step::Weight(_) | Step::Scale(_) => {}
             Step::Pause(None) => {
-                let app = &self.asked.name;
+                let app = &self.request.name;
                 turn.blocked(NotYet::Gate(format!("the rollout of {app} is paused, waiting for manual promotion")));
                 return ReconcileResult::Wait;
             }
@@ -272,11 +277,11 @@ impl CanaryController {
             }
             Step::Pause(Some(_)) => {}
             Step::Analysis => {
-                let mut running = self.running.take().unwrap_or_else(|| Running::new(turn.now()));
-                let of = (self.asked.app, self.name, self.canary);
-                match running.look(&self.is.series, false, of, &mut self.measured, turn) {
+                let mut running = self.step_analysis.take().unwrap_or_else(|| Running::new(turn.now()));
+                let of = (self.request.app, self.name, self.canary);
+                match running.look(&self.settings.analysis, false, of, &mut self.measurement_count, turn) {
                     Verdict::Open(at) => {
-                        self.running = Some(running);
+                        self.step_analysis = Some(running);
                         turn.until(at);
                         return ReconcileResult::Wait;
                     }
@@ -285,29 +290,29 @@ impl CanaryController {
                 }
             }
         }
-        self.stage = CanaryState::At(step + 1, turn.now());
+        self.state = CanaryState::RunningStep(step + 1, turn.now());
         self.progress.at = turn.now();
-        ReconcileResult::Again
+        ReconcileResult::RequeueNow
     }
 
     fn set_canary_weight(&mut self, percent: u32, turn: &mut Turn<'_, '_>) -> ReconcileResult {
-        self.weight = (percent, percent);
-        turn.orders.rollouts.push((self.asked.app, RolloutStage::Weighted, percent));
-        if self.is.router {
+        self.desired_and_applied_weight = (percent, percent);
+        turn.orders.rollouts.push((self.request.app, RolloutStage::Weighted, percent));
+        if self.settings.has_traffic_router {
             self.send_command(Delivery::Weigh { set: self.canary, percent });
         }
-        ReconcileResult::Again
+        ReconcileResult::RequeueNow
     }
 
     /// Runs the background analysis, if enabled. Returns `Some` if it aborted the rollout.
     fn run_background_analysis(&mut self, turn: &mut Turn<'_, '_>) -> Option<ReconcileResult> {
-        if !self.is.background || self.weight.1 == 0 {
+        if !self.settings.has_background_analysis || self.desired_and_applied_weight.1 == 0 {
             return None;
         }
-        let mut running = self.background.take().unwrap_or_else(|| Running::new(turn.now()));
-        let of = (self.asked.app, self.name, self.canary);
-        let verdict = running.look(&self.is.series, true, of, &mut self.measured, turn);
-        self.background = Some(running);
+        let mut running = self.background_analysis.take().unwrap_or_else(|| Running::new(turn.now()));
+        let of = (self.request.app, self.name, self.canary);
+        let verdict = running.look(&self.settings.analysis, true, of, &mut self.measurement_count, turn);
+        self.background_analysis = Some(running);
         match verdict {
             Verdict::Open(at) => turn.until(at),
             Verdict::Failed => return Some(self.abort_rollout("its background analysis failed", turn)),
@@ -318,14 +323,14 @@ impl CanaryController {
 
     /// Waits for pods to become available, and handles the expiry of the progress deadline.
     fn wait_for_pods(&mut self, turn: &mut Turn<'_, '_>) -> ReconcileResult {
-        let due = self.progress.at + self.is.deadline;
+        let due = self.progress.at + self.settings.progress_deadline;
         if turn.now() < due {
             turn.until(due);
-        } else if self.is.deadline_aborts {
+        } else if self.settings.aborts_at_deadline {
             return self.abort_rollout("no progress within the progress deadline", turn);
-        } else if !std::mem::replace(&mut self.late, true) {
-            turn.remark(format!("the rollout of {} is Degraded: progress deadline exceeded", self.asked.name));
-            turn.orders.rollouts.push((self.asked.app, RolloutStage::Late, self.weight.1));
+        } else if !std::mem::replace(&mut self.reported_deadline_exceeded, true) {
+            turn.remark(format!("the rollout of {} is Degraded: progress deadline exceeded", self.request.name));
+            turn.orders.rollouts.push((self.request.app, RolloutStage::Late, self.desired_and_applied_weight.1));
         }
         ReconcileResult::Wait
     }
@@ -334,37 +339,40 @@ impl CanaryController {
         if let Some(next) = self.run_background_analysis(turn) {
             return next;
         }
-        self.weight.0 = 100;
+        self.desired_and_applied_weight.0 = 100;
         let replicas = self.deployment_replica_count(turn);
-        let wanted =
-            if self.is.router { (replicas, self.desired_canary_and_stable(replicas).1) } else { (replicas, 0) };
+        let wanted = if self.settings.has_traffic_router {
+            (replicas, self.desired_canary_and_stable(replicas).1)
+        } else {
+            (replicas, 0)
+        };
         if !self.scale_replica_sets_towards(wanted, turn) {
             return self.wait_for_pods(turn);
         }
-        if self.weight.1 != 100 {
+        if self.desired_and_applied_weight.1 != 100 {
             return self.set_canary_weight(100, turn);
         }
-        if self.is.router {
-            self.stage = CanaryState::Left(turn.now());
-            return ReconcileResult::Again;
+        if self.settings.has_traffic_router {
+            self.state = CanaryState::TrafficSwitched(turn.now());
+            return ReconcileResult::RequeueNow;
         }
         self.scale_and_finish_rollout((replicas, 0), Ok(()), turn)
     }
 
     fn abort_rollout(&mut self, reason: &str, turn: &mut Turn<'_, '_>) -> ReconcileResult {
-        turn.remark(format!("the rollout of {} was aborted: {reason}", self.asked.name));
-        turn.orders.rollouts.push((self.asked.app, RolloutStage::Aborted, 0));
-        self.scale = None;
+        turn.remark(format!("the rollout of {} was aborted: {reason}", self.request.name));
+        turn.orders.rollouts.push((self.request.app, RolloutStage::Aborted, 0));
+        self.canary_replica_override = None;
         if self.needs_gradual_traffic_abort() {
-            self.weight.0 = 0;
+            self.desired_and_applied_weight.0 = 0;
         } else {
-            self.weight = (0, 0);
-            if self.is.router {
+            self.desired_and_applied_weight = (0, 0);
+            if self.settings.has_traffic_router {
                 self.send_command(Delivery::Weigh { set: self.canary, percent: 0 });
             }
         }
-        self.stage = CanaryState::Aborted(turn.now());
-        ReconcileResult::Again
+        self.state = CanaryState::Aborted(turn.now());
+        ReconcileResult::RequeueNow
     }
 
     fn reconcile_aborted_rollout(&mut self, aborted_at: Time, turn: &mut Turn<'_, '_>) -> ReconcileResult {
@@ -372,8 +380,8 @@ impl CanaryController {
             return self.shift_traffic_back_to_stable(turn);
         }
         let replicas = self.deployment_replica_count(turn);
-        let failed = || Err(format!("the rollout of {} is Degraded", self.asked.name));
-        match (self.is.router, self.is.abort_delay) {
+        let failed = || Err(format!("the rollout of {} is Degraded", self.request.name));
+        match (self.settings.has_traffic_router, self.settings.abort_delay) {
             (true, Span::ZERO) => {
                 let canary = self.canary_and_stable_counts(turn).0.spec;
                 self.scale_and_finish_rollout((canary, replicas), failed(), turn)
@@ -390,7 +398,7 @@ impl CanaryController {
 
     /// Whether an abort must return traffic gradually, because `dynamicStableScale` shrinks the stable ReplicaSet.
     fn needs_gradual_traffic_abort(&self) -> bool {
-        self.is.router && self.is.dynamic_stable
+        self.settings.has_traffic_router && self.settings.dynamic_stable_scale
     }
 
     /// After an abort, shifts traffic back as stable pods become available, and scales the canary down with its weight.
@@ -400,14 +408,14 @@ impl CanaryController {
         let replicas = self.deployment_replica_count(turn).max(1);
         let available = self.canary_and_stable_counts(turn).1.available.min(replicas);
         let missing = 100 - u64::from(available) * 100 / u64::from(replicas);
-        let percent = self.weight.1.min(missing as u32);
-        if percent < self.weight.1 {
+        let percent = self.desired_and_applied_weight.1.min(missing as u32);
+        if percent < self.desired_and_applied_weight.1 {
             return self.set_canary_weight(percent, turn);
         }
         if percent == 0 {
             return self.scale_and_finish_rollout(
                 (0, replicas),
-                Err(format!("the rollout of {} is Degraded", self.asked.name)),
+                Err(format!("the rollout of {} is Degraded", self.request.name)),
                 turn,
             );
         }
@@ -427,23 +435,23 @@ impl CanaryController {
             return ReconcileResult::Wait;
         }
         if result.is_ok() {
-            turn.orders.rollouts.push((self.asked.app, RolloutStage::Completed, 100));
+            turn.orders.rollouts.push((self.request.app, RolloutStage::Completed, 100));
         }
-        self.hand.end(result);
-        self.stage = CanaryState::Done;
+        self.write_queue.end(result);
+        self.state = CanaryState::Done;
         ReconcileResult::Wait
     }
 }
 
 impl Actor for CanaryController {
     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
-        let mut numbers = self.numbers;
+        let mut numbers = self.command_ids;
         let mut turn = Turn::new(seen, answers, orders, &mut numbers);
-        while self.hand.is_free(&mut turn) {
+        while self.write_queue.is_free(&mut turn) {
             match self.reconcile(&mut turn) {
-                ReconcileResult::Again => {}
-                ReconcileResult::Wait if self.hand.is_free(&mut turn) => {
-                    if !matches!(self.stage, CanaryState::Idle | CanaryState::Done) {
+                ReconcileResult::RequeueNow => {}
+                ReconcileResult::Wait if self.write_queue.is_free(&mut turn) => {
+                    if !matches!(self.state, CanaryState::Idle | CanaryState::Done) {
                         Hand::watch(&mut turn);
                     }
                     break;
@@ -452,12 +460,12 @@ impl Actor for CanaryController {
             }
         }
         let wait = turn.wait;
-        self.numbers = numbers;
+        self.command_ids = numbers;
         wait
     }
 
     fn api_rate(&self) -> (u32, u32) {
-        // argo-rollouts cmd/rollouts-controller: DefaultQPS 40, DefaultBurst 80.
+        // API client QPS and burst. Source: argo-rollouts cmd/rollouts-controller, DefaultQPS and DefaultBurst.
         (40, 80)
     }
 

@@ -5,12 +5,12 @@ use crate::base::Span;
 use crate::config::quantity::LONGEST;
 use crate::config::{Entry, Kind, Setting, Values};
 
-const SPEC_DOC: &str = "argo-rollouts docs/features/specification.md";
+const ARGO_ROLLOUT_SPEC_DOC_SOURCE: &str = "argo-rollouts docs/features/specification.md";
 /// Citation for the maxSurge and maxUnavailable defaults. Argo's specification gives 1 for both, but its code uses 25%.
-const DEFAULTS_SOURCE: &str = "argo-rollouts utils/defaults/defaults.go: DefaultMaxSurge, DefaultMaxUnavailable";
-const ANALYSIS_DOC: &str = "argo-rollouts docs/features/analysis.md";
+const ARGO_DEFAULTS_SOURCE: &str = "argo-rollouts utils/defaults/defaults.go: DefaultMaxSurge, DefaultMaxUnavailable";
+const ARGO_ANALYSIS_DOC_SOURCE: &str = "argo-rollouts docs/features/analysis.md";
 
-pub(super) static ENTRY: Entry = Entry {
+pub(super) static ARGO_CANARY_CATALOG_ENTRY: Entry = Entry {
     name: "argo-canary",
     about: "Argo Rollouts canary: shifts traffic in steps, with pauses and analyses; a failed analysis aborts the \
             rollout.",
@@ -23,7 +23,7 @@ pub(super) static ENTRY: Entry = Entry {
               one). The rollout then stays Degraded until it is retried manually. Exceeding the progress deadline \
               only marks the rollout Degraded, unless `progress_deadline_abort` is set. Not simulated: experiments, \
               header routing, mirroring and inconclusive metrics.",
-    settings: &SETTINGS,
+    settings: &ARGO_CANARY_SETTINGS,
     sources: &[
         "argo-rollouts docs/features/canary.md, analysis.md, scaledown-aborted-rs.md",
         "argo-rollouts utils/replicaset/canary.go",
@@ -42,13 +42,13 @@ const fn flag_setting(key: &'static str, default: &'static str, about: &'static 
     Setting { key, about, kind: Kind::Bool, default, unit: "", source }
 }
 
-pub(super) const INTERVAL: Setting = duration_setting(
+pub(super) const MEASUREMENT_INTERVAL_SETTING: Setting = duration_setting(
     "interval",
     "\"0s\"",
     "Time between analysis measurements; 0s means a single measurement.",
-    ANALYSIS_DOC,
+    ARGO_ANALYSIS_DOC_SOURCE,
 );
-pub(super) const MEASUREMENT_COUNT: Setting = Setting {
+pub(super) const MEASUREMENT_COUNT_SETTING: Setting = Setting {
     key: "count",
     about: "Number of measurements in each analysis, if `interval` is not 0s.",
     kind: Kind::Count { min: 1, max: 100_000 },
@@ -56,49 +56,49 @@ pub(super) const MEASUREMENT_COUNT: Setting = Setting {
     unit: "measurements",
     source: "argo-rollouts docs/features/analysis.md: the examples use count 5; the field has no default",
 };
-pub(super) const FAILURE_LIMIT: Setting = Setting {
+pub(super) const ANALYSIS_FAILURE_LIMIT_SETTING: Setting = Setting {
     key: "failure_limit",
     about: "The analysis fails when more than this many measurements have failed (failureLimit).",
     kind: Kind::Count { min: 0, max: 100_000 },
     default: "0",
     unit: "measurements",
-    source: ANALYSIS_DOC,
+    source: ARGO_ANALYSIS_DOC_SOURCE,
 };
-pub(super) const ERROR_LIMIT: Setting = Setting {
+pub(super) const CONSECUTIVE_ERROR_LIMIT_SETTING: Setting = Setting {
     key: "error_limit",
     about: "The analysis fails when more than this many consecutive measurements return no data \
             (consecutiveErrorLimit).",
     kind: Kind::Count { min: 0, max: 100_000 },
     default: "4",
     unit: "measurements",
-    source: ANALYSIS_DOC,
+    source: ARGO_ANALYSIS_DOC_SOURCE,
 };
 pub(super) const SCALE_DOWN_DELAY: Setting = duration_setting(
     "scale_down_delay",
     "\"30s\"",
     "How long the old ReplicaSet keeps running after traffic has moved to the new one (scaleDownDelaySeconds).",
-    SPEC_DOC,
+    ARGO_ROLLOUT_SPEC_DOC_SOURCE,
 );
 pub(super) const ABORT_SCALE_DOWN_DELAY: Setting = duration_setting(
     "abort_scale_down_delay",
     "\"30s\"",
     "How long the new ReplicaSet keeps running after an abort (abortScaleDownDelaySeconds); 0s keeps it indefinitely.",
-    SPEC_DOC,
+    ARGO_ROLLOUT_SPEC_DOC_SOURCE,
 );
 pub(super) const PROGRESS_DEADLINE: Setting = duration_setting(
     "progress_deadline",
     "\"10m\"",
     "The rollout becomes Degraded after this long without progress (progressDeadlineSeconds).",
-    SPEC_DOC,
+    ARGO_ROLLOUT_SPEC_DOC_SOURCE,
 );
 pub(super) const PROGRESS_DEADLINE_ABORT: Setting = flag_setting(
     "progress_deadline_abort",
     "false",
     "Whether to abort the rollout when it exceeds the progress deadline (progressDeadlineAbort).",
-    SPEC_DOC,
+    ARGO_ROLLOUT_SPEC_DOC_SOURCE,
 );
 
-static SETTINGS: [Setting; 18] = [
+static ARGO_CANARY_SETTINGS: [Setting; 18] = [
     Setting {
         key: "steps",
         about: "Comma-separated canary steps: `weight N` (percent of traffic), `pause 1m`, `pause` (until promoted \
@@ -124,7 +124,7 @@ static SETTINGS: [Setting; 18] = [
         kind: Kind::IntOrPercent,
         default: "\"25%\"",
         unit: "",
-        source: DEFAULTS_SOURCE,
+        source: ARGO_DEFAULTS_SOURCE,
     },
     Setting {
         key: "max_unavailable",
@@ -133,25 +133,25 @@ static SETTINGS: [Setting; 18] = [
         kind: Kind::IntOrPercent,
         default: "\"25%\"",
         unit: "",
-        source: DEFAULTS_SOURCE,
+        source: ARGO_DEFAULTS_SOURCE,
     },
     flag_setting(
         "dynamic_stable_scale",
         "false",
         "Whether the stable ReplicaSet scales down as its traffic weight falls (dynamicStableScale); requires a \
          traffic router. After an abort, traffic returns as stable pods become available.",
-        SPEC_DOC,
+        ARGO_ROLLOUT_SPEC_DOC_SOURCE,
     ),
     flag_setting(
         "background",
         "false",
         "Whether the analysis also runs in the background during all steps, once the canary receives traffic.",
-        ANALYSIS_DOC,
+        ARGO_ANALYSIS_DOC_SOURCE,
     ),
-    INTERVAL,
-    MEASUREMENT_COUNT,
-    FAILURE_LIMIT,
-    ERROR_LIMIT,
+    MEASUREMENT_INTERVAL_SETTING,
+    MEASUREMENT_COUNT_SETTING,
+    ANALYSIS_FAILURE_LIMIT_SETTING,
+    CONSECUTIVE_ERROR_LIMIT_SETTING,
     WINDOW,
     MAX_ERRORS,
     MAX_P99,
@@ -163,7 +163,7 @@ static SETTINGS: [Setting; 18] = [
         "min_ready",
         "\"0s\"",
         "How long a new pod must be Ready before it counts as available (minReadySeconds).",
-        SPEC_DOC,
+        ARGO_ROLLOUT_SPEC_DOC_SOURCE,
     ),
 ];
 

@@ -20,7 +20,7 @@ use crate::world::store::Delivery;
 
 /// The `flagger` rollout tool.
 pub static FLAGGER: DeliveryEntry = DeliveryEntry {
-    entry: &ENTRY,
+    entry: &FLAGGER_CATALOG_ENTRY,
     check: |values| match values.span("interval") < Span::secs(10) {
         true => Err("`interval` must be at least 10s (flagger pkg/apis/flagger/v1beta1: AnalysisInterval)".to_owned()),
         false => Ok(()),
@@ -29,10 +29,10 @@ pub static FLAGGER: DeliveryEntry = DeliveryEntry {
     owns_sets: false,
 };
 
-const USAGE_DOC: &str = "flagger docs/gitbook/usage/how-it-works.md";
-const METRICS_DOC: &str = "flagger docs/gitbook/usage/metrics.md";
+const FLAGGER_USAGE_DOC_SOURCE: &str = "flagger docs/gitbook/usage/how-it-works.md";
+const FLAGGER_METRICS_DOC_SOURCE: &str = "flagger docs/gitbook/usage/metrics.md";
 
-static ENTRY: Entry = Entry {
+static FLAGGER_CATALOG_ENTRY: Entry = Entry {
     name: "flagger",
     about: "Flagger canary: checks metrics and raises the canary's traffic weight at each interval; rolls back on \
             failed checks.",
@@ -44,8 +44,8 @@ static ENTRY: Entry = Entry {
               then gets the new pod template through a rolling update, all traffic returns to it, and the canary is \
               scaled down. Promotion takes at least interval x max_weight / step_weight; a rollback takes interval x \
               threshold. Not simulated: iterations, mirroring, webhooks and session affinity.",
-    settings: &SETTINGS,
-    sources: &["flagger pkg/controller/scheduler.go", USAGE_DOC, METRICS_DOC],
+    settings: &FLAGGER_SETTINGS,
+    sources: &["flagger pkg/controller/scheduler.go", FLAGGER_USAGE_DOC_SOURCE, FLAGGER_METRICS_DOC_SOURCE],
 };
 
 const fn count_setting(
@@ -55,17 +55,17 @@ const fn count_setting(
     default: &'static str,
     about: &'static str,
 ) -> Setting {
-    Setting { key, about, kind: Kind::Count { min: 1, max }, default, unit, source: USAGE_DOC }
+    Setting { key, about, kind: Kind::Count { min: 1, max }, default, unit, source: FLAGGER_USAGE_DOC_SOURCE }
 }
 
-static SETTINGS: [Setting; 9] = [
+static FLAGGER_SETTINGS: [Setting; 9] = [
     Setting {
         key: "interval",
         about: "Time between canary checks (analysis.interval).",
         kind: Kind::Duration { min: Span::secs(1), max: LONGEST },
         default: "\"60s\"",
         unit: "",
-        source: USAGE_DOC,
+        source: FLAGGER_USAGE_DOC_SOURCE,
     },
     count_setting(
         "threshold",
@@ -95,7 +95,7 @@ static SETTINGS: [Setting; 9] = [
         kind: Kind::Count { min: 1, max: 100 },
         default: "100",
         unit: "percent",
-        source: USAGE_DOC,
+        source: FLAGGER_USAGE_DOC_SOURCE,
     },
     Setting {
         key: "progress_deadline",
@@ -103,7 +103,7 @@ static SETTINGS: [Setting; 9] = [
         kind: Kind::Duration { min: Span::secs(1), max: LONGEST },
         default: "\"10m\"",
         unit: "",
-        source: USAGE_DOC,
+        source: FLAGGER_USAGE_DOC_SOURCE,
     },
     WINDOW,
     Setting {
@@ -121,12 +121,12 @@ static SETTINGS: [Setting; 9] = [
 #[derive(Clone, Debug)]
 struct FlaggerSettings {
     interval: Span,
-    threshold: u32,
-    step: u32,
-    max: u32,
-    promotion: u32,
-    deadline: Span,
-    bounds: Bounds,
+    failed_check_threshold: u32,
+    step_weight: u32,
+    max_weight: u32,
+    step_weight_promotion: u32,
+    progress_deadline: Span,
+    metric_thresholds: Bounds,
 }
 
 /// The state of a rollout, modeled on `status.phase` of Flagger's Canary resource.
@@ -149,72 +149,72 @@ enum CanaryPhase {
 
 #[derive(Clone, Debug)]
 struct Flagger {
-    asked: Asked,
+    request: Asked,
     name: Name,
-    is: FlaggerSettings,
-    numbers: OrderNumbers,
-    hand: Hand,
+    settings: FlaggerSettings,
+    command_ids: OrderNumbers,
+    write_queue: Hand,
     phase: CanaryPhase,
     canary: SetId,
     weight: u32,
-    failed: u32,
-    measured: u64,
+    failed_checks: u32,
+    measurement_count: u64,
     /// The time since which the canary has not been Ready.
-    unready: Option<Time>,
-    ticked: Option<Time>,
+    unready_since: Option<Time>,
+    last_reconciled_at: Option<Time>,
 }
 
 impl Flagger {
     fn new(request: &Asked, values: &Values) -> Flagger {
         let is = FlaggerSettings {
             interval: values.span("interval"),
-            threshold: values.count("threshold") as u32,
-            step: values.count("step_weight") as u32,
-            max: values.count("max_weight") as u32,
-            promotion: values.count("step_weight_promotion") as u32,
-            deadline: values.span("progress_deadline"),
-            bounds: Bounds::of(values),
+            failed_check_threshold: values.count("threshold") as u32,
+            step_weight: values.count("step_weight") as u32,
+            max_weight: values.count("max_weight") as u32,
+            step_weight_promotion: values.count("step_weight_promotion") as u32,
+            progress_deadline: values.span("progress_deadline"),
+            metric_thresholds: Bounds::of(values),
         };
         Flagger {
-            asked: request.clone(),
+            request: request.clone(),
             name: Name::new("rollout").with(Name::new(&request.name)),
-            is,
-            numbers: OrderNumbers::default(),
-            hand: Hand::default(),
+            settings: is,
+            command_ids: OrderNumbers::default(),
+            write_queue: Hand::default(),
             phase: CanaryPhase::Initialized,
             canary: SetId(0),
             weight: 0,
-            failed: 0,
-            measured: 0,
-            unready: None,
-            ticked: None,
+            failed_checks: 0,
+            measurement_count: 0,
+            unready_since: None,
+            last_reconciled_at: None,
         }
     }
 
     fn send_command(&mut self, delivery: Delivery) {
-        self.hand.write(Command::Deliver(self.asked.app, delivery));
+        self.write_queue.write(Command::Deliver(self.request.app, delivery));
     }
 
     /// Returns Flagger's check schedule, whose random offset stands for the controller's start time.
     fn analysis_poll_schedule(&self, turn: &Turn<'_, '_>) -> Poll {
         let mut draw = turn.seen.draw(Purpose::Analysis, self.name, 0);
-        Poll { phase: Time::ZERO + draw.span_below(self.is.interval), period: self.is.interval }
+        Poll { phase: Time::ZERO + draw.span_below(self.settings.interval), period: self.settings.interval }
     }
 
     fn set_canary_weight(&mut self, percent: u32, turn: &mut Turn<'_, '_>) {
         self.weight = percent;
-        turn.orders.rollouts.push((self.asked.app, RolloutStage::Weighted, percent));
+        turn.orders.rollouts.push((self.request.app, RolloutStage::Weighted, percent));
         self.send_command(Delivery::Weigh { set: self.canary, percent });
     }
 
     /// Runs one interval's reconciliation, like Flagger's `advanceCanary`.
     fn reconcile(&mut self, turn: &mut Turn<'_, '_>) {
         match self.phase {
-            CanaryPhase::Initialized if turn.now() >= self.asked.at => {
+            CanaryPhase::Initialized if turn.now() >= self.request.at => {
                 // The canary takes the template revision after the primary's, which the primary gets on promotion.
-                let template = turn.seen.store().deployments().now(self.asked.app).template + 1;
+                let template = turn.seen.store().deployments().now(self.request.app).template + 1;
                 self.send_command(Delivery::Create { template });
-                turn.orders.rollouts.push((self.asked.app, RolloutStage::Began, 0));
+                turn.orders.rollouts.push((self.request.app, RolloutStage::Began, 0));
                 self.phase = CanaryPhase::Creating;
             }
             CanaryPhase::Initialized | CanaryPhase::Creating | CanaryPhase::Done => {}
@@ -222,12 +222,12 @@ impl Flagger {
             CanaryPhase::Promoting => self.advance_promotion(turn),
             CanaryPhase::Finalising(sound) => {
                 self.send_command(Delivery::Scale { set: self.canary, replicas: 0 });
-                self.hand.end(match sound {
+                self.write_queue.end(match sound {
                     true => Ok(()),
-                    false => Err(format!("Flagger rolled back {}", self.asked.name)),
+                    false => Err(format!("Flagger rolled back {}", self.request.name)),
                 });
                 if sound {
-                    turn.orders.rollouts.push((self.asked.app, RolloutStage::Completed, 100));
+                    turn.orders.rollouts.push((self.request.app, RolloutStage::Completed, 100));
                 }
                 self.phase = CanaryPhase::Done;
             }
@@ -236,12 +236,12 @@ impl Flagger {
 
     /// Once the canary ReplicaSet exists, scales it to full size with a traffic weight of 0.
     fn scale_up_canary(&mut self, turn: &mut Turn<'_, '_>) {
-        let Some(set) = turn.seen.store().set_beside(self.asked.app) else { return };
+        let Some(set) = turn.seen.store().set_beside(self.request.app) else { return };
         self.canary = set;
-        let replicas = turn.seen.store().deployments().now(self.asked.app).replicas;
+        let replicas = turn.seen.store().deployments().now(self.request.app).replicas;
         self.send_command(Delivery::Weigh { set, percent: 0 });
         self.send_command(Delivery::Scale { set, replicas });
-        self.unready = Some(turn.now());
+        self.unready_since = Some(turn.now());
         self.phase = CanaryPhase::Progressing;
     }
 
@@ -250,34 +250,41 @@ impl Flagger {
         if !self.is_primary_available(turn) {
             return;
         }
-        let (canary, _) = count(self.asked.app, self.canary, Span::ZERO, turn.seen);
+        let (canary, _) = count(self.request.app, self.canary, Span::ZERO, turn.seen);
         let ready = canary.available >= canary.spec;
-        self.unready = if ready { None } else { self.unready.or(Some(turn.now())) };
-        let too_late = self.unready.is_some_and(|since| turn.now() >= since + self.is.deadline);
+        self.unready_since = if ready { None } else { self.unready_since.or(Some(turn.now())) };
+        let too_late = self.unready_since.is_some_and(|since| turn.now() >= since + self.settings.progress_deadline);
         if too_late {
             return self.roll_back("the canary was not Ready within the progress deadline", turn);
         }
         if !ready {
             return;
         }
-        if self.failed >= self.is.threshold {
+        if self.failed_checks >= self.settings.failed_check_threshold {
             return self.roll_back("too many canary checks failed", turn);
         }
         if self.weight > 0 && !self.canary_metrics_pass(turn) {
-            self.failed += 1;
+            self.failed_checks += 1;
             return;
         }
-        if self.weight < self.is.max {
-            return self.set_canary_weight((self.weight + self.is.step).min(self.is.max), turn);
+        if self.weight < self.settings.max_weight {
+            return self
+                .set_canary_weight((self.weight + self.settings.step_weight).min(self.settings.max_weight), turn);
         }
-        self.hand.write(Command::RestartRollout(self.asked.app));
-        turn.orders.rollouts.push((self.asked.app, RolloutStage::Promoted, self.weight));
+        self.write_queue.write(Command::RestartRollout(self.request.app));
+        turn.orders.rollouts.push((self.request.app, RolloutStage::Promoted, self.weight));
         self.phase = CanaryPhase::Promoting;
     }
 
     fn canary_metrics_pass(&mut self, turn: &Turn<'_, '_>) -> bool {
-        self.measured += 1;
-        let finding = self.is.bounds.measure(self.asked.app, self.name, self.canary, self.measured, turn);
+        self.measurement_count += 1;
+        let finding = self.settings.metric_thresholds.measure(
+            self.request.app,
+            self.name,
+            self.canary,
+            self.measurement_count,
+            turn,
+        );
         finding == Finding::Passed
     }
 
@@ -285,7 +292,7 @@ impl Flagger {
         if !self.is_primary_rolled_out(turn) {
             return;
         }
-        let left = self.weight.saturating_sub(self.is.promotion);
+        let left = self.weight.saturating_sub(self.settings.step_weight_promotion);
         self.set_canary_weight(left, turn);
         if left == 0 {
             self.phase = CanaryPhase::Finalising(true);
@@ -294,18 +301,18 @@ impl Flagger {
 
     /// Whether all of the primary's replicas are available.
     fn is_primary_available(&self, turn: &Turn<'_, '_>) -> bool {
-        let deployment = turn.seen.store().deployments().now(self.asked.app);
+        let deployment = turn.seen.store().deployments().now(self.request.app);
         let own = deployment.sets.iter().filter(|set| **set != self.canary);
-        let available = own.map(|set| count(self.asked.app, *set, Span::ZERO, turn.seen).0.available);
+        let available = own.map(|set| count(self.request.app, *set, Span::ZERO, turn.seen).0.available);
         available.sum::<u32>() >= deployment.replicas
     }
 
     /// Whether the primary Deployment has finished rolling out its newest template.
     fn is_primary_rolled_out(&self, turn: &Turn<'_, '_>) -> bool {
         let store = turn.seen.store();
-        let deployment = store.deployments().now(self.asked.app);
+        let deployment = store.deployments().now(self.request.app);
         deployment.sets.iter().all(|set| {
-            let (of, _) = count(self.asked.app, *set, Span::ZERO, turn.seen);
+            let (of, _) = count(self.request.app, *set, Span::ZERO, turn.seen);
             let wanted = if store.sets().now(*set).template == deployment.template { deployment.replicas } else { 0 };
             of.spec == wanted && of.available >= wanted
         }) && deployment.sets.iter().any(|set| store.sets().now(*set).template == deployment.template)
@@ -313,8 +320,8 @@ impl Flagger {
 
     /// Routes all traffic to the primary and scales the canary to 0, like Flagger's `rollback`.
     fn roll_back(&mut self, reason: &str, turn: &mut Turn<'_, '_>) {
-        turn.remark(format!("Flagger is rolling back {}: {reason}", self.asked.name));
-        turn.orders.rollouts.push((self.asked.app, RolloutStage::Aborted, 0));
+        turn.remark(format!("Flagger is rolling back {}: {reason}", self.request.name));
+        turn.orders.rollouts.push((self.request.app, RolloutStage::Aborted, 0));
         self.weight = 0;
         self.send_command(Delivery::Weigh { set: self.canary, percent: 0 });
         self.phase = CanaryPhase::Finalising(false);
@@ -325,25 +332,26 @@ impl Flagger {
 
 impl Actor for Flagger {
     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
-        let mut numbers = self.numbers;
+        let mut numbers = self.command_ids;
         let mut turn = Turn::new(seen, answers, orders, &mut numbers);
         let ticks = self.analysis_poll_schedule(&turn);
-        if self.hand.is_free(&mut turn) {
+        if self.write_queue.is_free(&mut turn) {
             if self.phase == CanaryPhase::Creating {
                 self.scale_up_canary(&mut turn);
-            } else if ticks.ticks_at(turn.now()) && self.ticked != Some(turn.now()) && seen.api.is_ok() {
-                self.ticked = Some(turn.now());
+            } else if ticks.ticks_at(turn.now()) && self.last_reconciled_at != Some(turn.now()) && seen.api.is_ok() {
+                self.last_reconciled_at = Some(turn.now());
                 self.reconcile(&mut turn);
             }
-            let _ = self.hand.is_free(&mut turn);
+            let _ = self.write_queue.is_free(&mut turn);
         }
         if self.phase != CanaryPhase::Done {
-            let first = if self.phase == CanaryPhase::Initialized { self.asked.at.max(turn.now()) } else { turn.now() };
+            let first =
+                if self.phase == CanaryPhase::Initialized { self.request.at.max(turn.now()) } else { turn.now() };
             let next = if first > turn.now() { ticks.from(first) } else { ticks.after(turn.now()) };
             turn.until(next);
         }
         let wait = turn.wait;
-        self.numbers = numbers;
+        self.command_ids = numbers;
         wait
     }
 

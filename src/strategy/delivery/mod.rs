@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn a_misspelled_name_gets_the_closest_suggestion() {
+    fn a_misspelled_delivery_tool_name_gets_the_closest_suggestion() {
         assert_eq!(find("flager").err(), Some(Some("flagger")));
         assert!(find("flagger").is_ok());
     }

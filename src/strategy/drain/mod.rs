@@ -150,39 +150,39 @@ impl Drained {
 pub struct Drain {
     node: NodeId,
     settings: Box<DrainSettings>,
-    honors: HonoredAnnotations,
+    honored_annotations: HonoredAnnotations,
     stage: DrainState,
     /// Cached wake-up conditions, computed when the drain last checked its pods.
-    rest: Option<Box<CachedWakeupConditions>>,
+    cached_wakeups: Option<Box<CachedWakeupConditions>>,
 }
 
 /// A drain's cached wake-up conditions, with enough state to detect that none has fired. This lets a tool that drains
 /// many nodes at once recheck only the nodes where something changed.
 #[derive(Clone, Debug)]
 struct CachedWakeupConditions {
-    part: Part,
+    wakeups: Part,
     /// Time at which the drain rechecks its pods even if nothing changed.
-    until: Time,
+    recheck_at: Time,
     /// Inclusive range of the IDs of commands that still await a response.
-    asked: Option<(u32, u32)>,
+    pending_command_ids: Option<(u32, u32)>,
     /// Retry schedules of blocked evictions. A retry is only needed if the store has changed since revision `known`.
-    retries: Vec<Poll>,
-    known: Revision,
+    retry_schedules: Vec<Poll>,
+    seen_revision: Revision,
     /// Number of pods on the node, and the most recently bound one. New pods are appended, so the pair detects any
     /// change.
-    bound: (usize, Option<PodId>),
+    pod_count_and_last_pod: (usize, Option<PodId>),
 }
 
 #[derive(Clone, Debug)]
 enum DrainState {
-    Cordon(Option<u32>),
-    List,
-    Pods {
+    Cordoning(Option<u32>),
+    ListingPods,
+    RemovingPods {
         deadline: Time,
         /// Time at which to raise the slow-drain alert; `Time::NEVER` once it has been raised.
-        alert: Time,
+        slow_drain_alert_at: Time,
         /// Earliest time at which the drain may finish.
-        least: Time,
+        earliest_finish: Time,
         tasks: Vec<EvictionTask>,
     },
     Failed(Vec<DrainError>),
@@ -194,9 +194,9 @@ impl Drain {
         Drain {
             node,
             settings: Box::new(settings),
-            honors: HonoredAnnotations::Nothing,
-            stage: DrainState::Cordon(None),
-            rest: None,
+            honored_annotations: HonoredAnnotations::Nothing,
+            stage: DrainState::Cordoning(None),
+            cached_wakeups: None,
         }
     }
 
@@ -205,15 +205,15 @@ impl Drain {
         Drain {
             node,
             settings: Box::new(settings),
-            honors: HonoredAnnotations::Nothing,
-            stage: DrainState::List,
-            rest: None,
+            honored_annotations: HonoredAnnotations::Nothing,
+            stage: DrainState::ListingPods,
+            cached_wakeups: None,
         }
     }
 
-    /// Makes the drain spare pods that have these annotations.
+    /// Makes the drain postpone the eviction of pods that one of these annotations protects.
     pub(super) fn honoring_annotations(self, annotations: HonoredAnnotations) -> Drain {
-        Drain { honors: annotations, ..self }
+        Drain { honored_annotations: annotations, ..self }
     }
 
     /// Whether a PodDisruptionBudget is still blocking one of the drain's evictions.
@@ -223,17 +223,17 @@ impl Drain {
 
     /// The pods whose eviction a PodDisruptionBudget is blocking.
     pub(super) fn refused_pods(&self) -> impl Iterator<Item = PodId> {
-        let tasks = if let DrainState::Pods { tasks, .. } = &self.stage { &tasks[..] } else { &[] };
-        tasks.iter().filter(|task| matches!(task.state, EvictionState::Refused { .. })).map(|task| task.pod)
+        let tasks = if let DrainState::RemovingPods { tasks, .. } = &self.stage { &tasks[..] } else { &[] };
+        tasks.iter().filter(|task| matches!(task.state, EvictionState::BlockedByPdb { .. })).map(|task| task.pod)
     }
 
     /// Advances the drain as far as possible. Returns the result once every pod's task has finished.
     #[inline]
     pub fn step(&mut self, turn: &mut Turn<'_, '_>) -> Option<Drained> {
-        let Some(rest) = self.rest.as_ref().filter(|rest| self.is_wakeup_cache_valid(rest, turn)) else {
+        let Some(rest) = self.cached_wakeups.as_ref().filter(|rest| self.is_wakeup_cache_valid(rest, turn)) else {
             return self.advance_drain(turn);
         };
-        let answered = rest.asked.is_some_and(|(from, to)| turn.answers_any(from, to));
+        let answered = rest.pending_command_ids.is_some_and(|(from, to)| turn.answers_any(from, to));
         if !answered || self.try_blocked_eviction_fast_path(turn) { None } else { self.advance_drain(turn) }
     }
 
@@ -241,19 +241,21 @@ impl Drain {
     /// valid. A PDB rejects a node's pods one after another. The first rejection sets the retry time for all of them,
     /// and the last response refreshes the list of blocked pods.
     fn try_blocked_eviction_fast_path(&mut self, turn: &mut Turn<'_, '_>) -> bool {
-        let (DrainState::Pods { deadline, tasks, .. }, Some(rest)) = (&mut self.stage, &self.rest) else {
-            return false;
-        };
-        let Some(order) =
-            turn.sole_blocked_eviction_id().filter(|order| rest.asked.is_some_and(|(_, last)| *order < last))
+        let (DrainState::RemovingPods { deadline, tasks, .. }, Some(rest)) = (&mut self.stage, &self.cached_wakeups)
         else {
             return false;
         };
-        let asks =
-            |task: &&mut EvictionTask| matches!(task.state, EvictionState::Asking { order: own, .. } if own == order);
+        let Some(order) = turn
+            .id_if_only_response_is_pdb_denial()
+            .filter(|order| rest.pending_command_ids.is_some_and(|(_, last)| *order < last))
+        else {
+            return false;
+        };
+        let asks = |task: &&mut EvictionTask| matches!(task.state, EvictionState::RequestInFlight { command_id: own, .. } if own == order);
         let Some(task) = tasks.iter_mut().find(asks) else { return false };
         let poll = task.retry_schedule(&self.settings);
-        let is_awaited = rest.retries.contains(&poll) && rest.until <= poll.after(turn.now()).min(task.bypass);
+        let is_awaited =
+            rest.retry_schedules.contains(&poll) && rest.recheck_at <= poll.after(turn.now()).min(task.bypass_pdb_at);
         if is_awaited {
             task.advance_and_cache_poll_times(self.node, &self.settings, *deadline, turn);
         }
@@ -263,11 +265,14 @@ impl Drain {
     fn advance_drain(&mut self, turn: &mut Turn<'_, '_>) -> Option<Drained> {
         self.advance_cordon(turn);
         self.list_pods_to_evict(turn);
-        let moved = self.rest.as_ref().is_some_and(|rest| rest.bound != self.bound_pod_count_and_last_pod(turn.seen));
+        let moved = self
+            .cached_wakeups
+            .as_ref()
+            .is_some_and(|rest| rest.pod_count_and_last_pod != self.bound_pod_count_and_last_pod(turn.seen));
         let drained = match &mut self.stage {
-            DrainState::Cordon(_) | DrainState::List => None,
+            DrainState::Cordoning(_) | DrainState::ListingPods => None,
             DrainState::Failed(errors) => Some(Drained { pods: 0, retries429: 0, errors: std::mem::take(errors) }),
-            DrainState::Pods { deadline, alert, least, tasks } => {
+            DrainState::RemovingPods { deadline, slow_drain_alert_at: alert, earliest_finish: least, tasks } => {
                 if turn.now() >= *alert {
                     *alert = Time::NEVER;
                     turn.remark(format!(
@@ -287,7 +292,7 @@ impl Drain {
                 drain_result_if_finished(tasks).filter(|_| turn.now() >= *least)
             }
         };
-        match (self.build_wakeup_cache(turn.seen), &mut self.rest) {
+        match (self.build_wakeup_cache(turn.seen), &mut self.cached_wakeups) {
             (Some(new), Some(rest)) => **rest = new,
             (new, rest) => *rest = new.map(Box::new),
         }
@@ -296,10 +301,10 @@ impl Drain {
 
     /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub fn arm(&self, turn: &mut Turn<'_, '_>) {
-        if let Some(rest) = &self.rest {
-            turn.part(&rest.part);
-            if turn.seen.store().revision() != rest.known {
-                rest.retries.iter().for_each(|poll| turn.until(poll.after(turn.now())));
+        if let Some(rest) = &self.cached_wakeups {
+            turn.part(&rest.wakeups);
+            if turn.seen.store().revision() != rest.seen_revision {
+                rest.retry_schedules.iter().for_each(|poll| turn.until(poll.after(turn.now())));
             }
         }
     }
@@ -309,14 +314,18 @@ impl Drain {
     #[inline]
     fn is_wakeup_cache_valid(&self, cache: &CachedWakeupConditions, turn: &Turn<'_, '_>) -> bool {
         let now = turn.now();
-        now < cache.until
+        now < cache.recheck_at
             && turn.seen.api.is_ok()
-            && cache.bound == self.bound_pod_count_and_last_pod(turn.seen)
-            && !cache.retries.iter().any(|poll| poll.ticks_at(now))
+            && cache.pod_count_and_last_pod == self.bound_pod_count_and_last_pod(turn.seen)
+            && !cache.retry_schedules.iter().any(|poll| poll.ticks_at(now))
     }
 
     fn build_wakeup_cache(&self, cluster_view: &Reported<'_>) -> Option<CachedWakeupConditions> {
-        let DrainState::Pods { deadline, alert, least, tasks } = &self.stage else { return None };
+        let DrainState::RemovingPods { deadline, slow_drain_alert_at: alert, earliest_finish: least, tasks } =
+            &self.stage
+        else {
+            return None;
+        };
         let (mut held, mut asked, mut retries) = (WakeupSet::with_capacity(tasks.len()), None, Vec::new());
         held.wake_no_later_than(*alert);
         if cluster_view.now < *least && drain_result_if_finished(tasks).is_some() {
@@ -326,33 +335,33 @@ impl Drain {
         for task in tasks {
             task.register_wakeups(self.node, &self.settings, *deadline, cluster_view, &mut held);
             match task.state {
-                EvictionState::Asking { order, .. } => {
+                EvictionState::RequestInFlight { command_id: order, .. } => {
                     let (from, to) = asked.unwrap_or((order, order));
                     asked = Some((order.min(from), order.max(to)));
                 }
-                EvictionState::Refused { .. } => {
+                EvictionState::BlockedByPdb { .. } => {
                     let poll = task.retry_schedule(&self.settings);
                     if !retries.contains(&poll) {
                         retries.push(poll);
                     }
                 }
-                EvictionState::Held
-                | EvictionState::Spared(_)
-                | EvictionState::Launching { .. }
-                | EvictionState::Leaving { .. }
-                | EvictionState::Over(_) => {}
+                EvictionState::AwaitingNonCriticalPods
+                | EvictionState::ProtectedByAnnotation(_)
+                | EvictionState::StartingCommand { .. }
+                | EvictionState::Terminating { .. }
+                | EvictionState::Finished(_) => {}
             }
         }
-        let part = held.into_shared();
+        let part = held.into_subtask_wakeups();
         let by_time_too = self.settings.skip_wait.is_some() || self.settings.attempts.is_some();
         let until = if by_time_too { Time::ZERO } else { part.alarm().unwrap_or(Time::NEVER) };
         Some(CachedWakeupConditions {
-            part,
-            until,
-            asked,
-            retries,
-            known: cluster_view.store().revision(),
-            bound: self.bound_pod_count_and_last_pod(cluster_view),
+            wakeups: part,
+            recheck_at: until,
+            pending_command_ids: asked,
+            retry_schedules: retries,
+            seen_revision: cluster_view.store().revision(),
+            pod_count_and_last_pod: self.bound_pod_count_and_last_pod(cluster_view),
         })
     }
 
@@ -362,20 +371,20 @@ impl Drain {
     }
 
     fn advance_cordon(&mut self, turn: &mut Turn<'_, '_>) {
-        let DrainState::Cordon(order) = &mut self.stage else { return };
+        let DrainState::Cordoning(order) = &mut self.stage else { return };
         let Some(given) = *order else {
             *order = Some(turn.give(Command::Cordon(self.node)));
             return;
         };
         match turn.answer(given) {
             None => {}
-            Some(Ok(())) => self.stage = DrainState::List,
+            Some(Ok(())) => self.stage = DrainState::ListingPods,
             Some(Err(error)) => self.stage = DrainState::Failed(vec![DrainError::Cordon(error)]),
         }
     }
 
     fn list_pods_to_evict(&mut self, turn: &mut Turn<'_, '_>) {
-        let DrainState::List = self.stage else { return };
+        let DrainState::ListingPods = self.stage else { return };
         if let Err(error) = turn.seen.api {
             self.stage = DrainState::Failed(vec![DrainError::List(error)]);
             return;
@@ -400,16 +409,29 @@ impl Drain {
                 }
                 Some(Bypass::GraceBeforeDeadline) | None => Time::NEVER,
             };
-            let state = match self.honors.protection_blocking_eviction(*pod, turn.seen) {
-                Some(protection) => EvictionState::Spared(protection),
-                None if self.settings.critical_last && app.critical => EvictionState::Held,
-                None => EvictionState::Launching { at: first },
+            let state = match self.honored_annotations.protection_blocking_eviction(*pod, turn.seen) {
+                Some(protection) => EvictionState::ProtectedByAnnotation(protection),
+                None if self.settings.critical_last && app.critical => EvictionState::AwaitingNonCriticalPods,
+                None => EvictionState::StartingCommand { send_at: first },
             };
-            EvictionTask { pod: *pod, first, retries: 0, bypass, state, gone: false, ticks: CachedPollTimes::default() }
+            EvictionTask {
+                pod: *pod,
+                first_attempt_at: first,
+                retries: 0,
+                bypass_pdb_at: bypass,
+                state,
+                is_pod_gone: false,
+                poll_times: CachedPollTimes::default(),
+            }
         };
         let tasks = pods.iter().map(&mut task).collect();
         let alert = self.settings.alert.map_or(Time::NEVER, |alert| now + alert);
-        self.stage = DrainState::Pods { deadline, alert, least: now + self.settings.least, tasks };
+        self.stage = DrainState::RemovingPods {
+            deadline,
+            slow_drain_alert_at: alert,
+            earliest_finish: now + self.settings.least,
+            tasks,
+        };
     }
 }
 
@@ -417,29 +439,29 @@ impl Drain {
 /// usually are.
 fn mark_tasks_of_gone_pods(tasks: &mut [EvictionTask], remaining_pods: &[PodId]) {
     let mut next = 0;
-    for task in tasks.iter_mut().filter(|task| !task.gone) {
+    for task in tasks.iter_mut().filter(|task| !task.is_pod_gone) {
         match (next..remaining_pods.len()).chain(0..next).find(|place| remaining_pods[*place] == task.pod) {
             Some(place) => next = place + 1,
-            None => task.gone = true,
+            None => task.is_pod_gone = true,
         }
     }
 }
 
 /// Evicts the critical pods once all other pods are gone. If any other task failed, the critical pods are left alone.
 fn evict_critical_pods_after_others(tasks: &mut [EvictionTask], settings: &DrainSettings, turn: &mut Turn<'_, '_>) {
-    let held = |task: &EvictionTask| matches!(task.state, EvictionState::Held);
+    let held = |task: &EvictionTask| matches!(task.state, EvictionState::AwaitingNonCriticalPods);
     let others = tasks.iter().filter(|task| !held(task));
     if !settings.critical_last
         || !tasks.iter().any(held)
-        || others.clone().any(|task| !matches!(task.state, EvictionState::Over(_)))
+        || others.clone().any(|task| !matches!(task.state, EvictionState::Finished(_)))
     {
         return;
     }
-    let failed = others.clone().any(|task| matches!(task.state, EvictionState::Over(Some(_))));
+    let failed = others.clone().any(|task| matches!(task.state, EvictionState::Finished(Some(_))));
     for task in tasks.iter_mut().filter(|task| held(task)) {
-        task.first = turn.now();
+        task.first_attempt_at = turn.now();
         task.state = if failed {
-            EvictionState::Over(None)
+            EvictionState::Finished(None)
         } else {
             evict_or_delete_pod(task.pod, settings.past_budgets, settings, turn)
         };
@@ -449,7 +471,7 @@ fn evict_critical_pods_after_others(tasks: &mut [EvictionTask], settings: &Drain
 fn drain_result_if_finished(tasks: &[EvictionTask]) -> Option<Drained> {
     let mut errors = Vec::new();
     for task in tasks {
-        let EvictionState::Over(error) = task.state else { return None };
+        let EvictionState::Finished(error) = task.state else { return None };
         errors.extend(error);
     }
     let retries429 = tasks.iter().map(|task| task.retries).sum();

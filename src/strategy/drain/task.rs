@@ -17,15 +17,15 @@ pub(super) struct EvictionTask {
     pub(super) pod: PodId,
     /// Time of the first eviction attempt, from which retry intervals are counted. A retry that runs as a separate
     /// shell command is sent later, by that command's startup delay.
-    pub(super) first: Time,
+    pub(super) first_attempt_at: Time,
     /// Number of rejected retries, including those that the simulator skipped because nothing had changed.
     pub(super) retries: u64,
     /// Time at which the pod is deleted directly if its eviction is still blocked.
-    pub(super) bypass: Time,
+    pub(super) bypass_pdb_at: Time,
     pub(super) state: EvictionState,
     /// Whether the pod is no longer on the node.
-    pub(super) gone: bool,
-    pub(super) ticks: CachedPollTimes,
+    pub(super) is_pod_gone: bool,
+    pub(super) poll_times: CachedPollTimes,
 }
 
 /// Cached poll times of one pod's eviction task. A drain wakes up for each of its pods, and the cache saves the other
@@ -33,54 +33,56 @@ pub(super) struct EvictionTask {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct CachedPollTimes {
     /// First poll time since the pod's eviction task last ran.
-    next: Time,
+    next_poll: Time,
     /// First poll time at or after the drain's deadline.
-    last: Time,
+    deadline_poll: Time,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum EvictionState {
     /// A critical pod that waits until the other pods are gone.
-    Held,
-    /// An annotation protects the pod until the annotation expires or the pod is deleted at `bypass`.
-    Spared(DisruptionProtection),
+    AwaitingNonCriticalPods,
+    /// An annotation delays the pod's eviction until the annotation expires or the pod is deleted directly.
+    ProtectedByAnnotation(DisruptionProtection),
     /// The eviction command has started and sends its request at `at`.
-    Launching { at: Time },
+    StartingCommand { send_at: Time },
     /// An eviction request is in flight. `known` is the store's revision when it was sent.
-    Asking { order: u32, asked: Time, known: Revision },
+    RequestInFlight { command_id: u32, sent_at: Time, seen_revision: Revision },
     /// A PodDisruptionBudget blocked the eviction.
-    Refused { asked: Time, known: Revision },
+    BlockedByPdb { sent_at: Time, seen_revision: Revision },
     /// The eviction was accepted at `since`; the task polls until the pod is gone.
-    Leaving { since: Time },
+    Terminating { since: Time },
     /// The task has finished, with its error if it failed.
-    Over(Option<DrainError>),
+    Finished(Option<DrainError>),
 }
 
 impl EvictionTask {
     pub(super) fn retry_schedule(&self, settings: &DrainSettings) -> Poll {
-        Poll { phase: self.first, period: settings.retry }
+        Poll { phase: self.first_attempt_at, period: settings.retry }
     }
 
     /// Whether `now` falls within a drain attempt rather than a pause between attempts.
     fn is_within_drain_attempt(&self, settings: &DrainSettings, now: Time) -> bool {
-        settings.attempts.is_none_or(|attempts| attempts.open_from(self.first, now) == now)
+        settings.attempts.is_none_or(|attempts| attempts.open_from(self.first_attempt_at, now) == now)
     }
 
-    /// Returns the first poll time from `from` on that falls within a drain attempt. Attempts start at poll times.
+    /// Returns the first poll time at or after `from` that falls within a drain attempt. Attempts start at poll times.
     fn next_poll_in_drain_attempt(&self, settings: &DrainSettings, from: Time) -> Time {
-        settings.attempts.map_or(from, |attempts| attempts.open_from(self.first, from))
+        settings.attempts.map_or(from, |attempts| attempts.open_from(self.first_attempt_at, from))
     }
 
     /// Whether the pod's eviction task has work to do now.
     #[inline]
     pub(super) fn has_work_due(&self, turn: &Turn<'_, '_>) -> bool {
         match self.state {
-            EvictionState::Held | EvictionState::Over(_) => false,
-            EvictionState::Spared(protection) => self.gone || protection.until.min(self.bypass) <= turn.now(),
-            EvictionState::Launching { at } => at <= turn.now(),
-            EvictionState::Asking { order, .. } => turn.answers_any(order, order),
-            EvictionState::Refused { .. } => self.ticks.next.min(self.bypass) <= turn.now(),
-            EvictionState::Leaving { .. } => self.ticks.next <= turn.now(),
+            EvictionState::AwaitingNonCriticalPods | EvictionState::Finished(_) => false,
+            EvictionState::ProtectedByAnnotation(protection) => {
+                self.is_pod_gone || protection.until.min(self.bypass_pdb_at) <= turn.now()
+            }
+            EvictionState::StartingCommand { send_at: at } => at <= turn.now(),
+            EvictionState::RequestInFlight { command_id: order, .. } => turn.answers_any(order, order),
+            EvictionState::BlockedByPdb { .. } => self.poll_times.next_poll.min(self.bypass_pdb_at) <= turn.now(),
+            EvictionState::Terminating { .. } => self.poll_times.next_poll <= turn.now(),
         }
     }
 
@@ -93,70 +95,70 @@ impl EvictionTask {
     ) {
         self.advance_eviction(node, settings, deadline, turn);
         let poll = match self.state {
-            EvictionState::Refused { .. } => self.retry_schedule(settings),
-            EvictionState::Leaving { since } => deletion_poll_schedule(since, settings),
-            EvictionState::Held
-            | EvictionState::Spared(_)
-            | EvictionState::Launching { .. }
-            | EvictionState::Asking { .. }
-            | EvictionState::Over(_) => return,
+            EvictionState::BlockedByPdb { .. } => self.retry_schedule(settings),
+            EvictionState::Terminating { since } => deletion_poll_schedule(since, settings),
+            EvictionState::AwaitingNonCriticalPods
+            | EvictionState::ProtectedByAnnotation(_)
+            | EvictionState::StartingCommand { .. }
+            | EvictionState::RequestInFlight { .. }
+            | EvictionState::Finished(_) => return,
         };
-        self.ticks = CachedPollTimes { next: poll.from(turn.now()), last: poll.from(deadline) };
+        self.poll_times = CachedPollTimes { next_poll: poll.from(turn.now()), deadline_poll: poll.from(deadline) };
     }
 
     fn advance_eviction(&mut self, node: NodeId, settings: &DrainSettings, deadline: Time, turn: &mut Turn<'_, '_>) {
         let now = turn.now();
-        if let EvictionState::Asking { order, asked, known } = self.state
+        if let EvictionState::RequestInFlight { command_id: order, sent_at: asked, seen_revision: known } = self.state
             && let Some(result) = turn.answer(order)
         {
             self.state = self.state_after_response(result, asked, known, now);
         }
         match self.state {
-            EvictionState::Spared(_) if self.gone => self.state = EvictionState::Over(None),
-            EvictionState::Spared(protection) if now >= protection.until.min(self.bypass) => {
-                self.first = now;
-                self.state = evict_or_delete_pod(self.pod, now >= self.bypass, settings, turn);
+            EvictionState::ProtectedByAnnotation(_) if self.is_pod_gone => self.state = EvictionState::Finished(None),
+            EvictionState::ProtectedByAnnotation(protection) if now >= protection.until.min(self.bypass_pdb_at) => {
+                self.first_attempt_at = now;
+                self.state = evict_or_delete_pod(self.pod, now >= self.bypass_pdb_at, settings, turn);
             }
-            EvictionState::Launching { at } if now >= at => {
+            EvictionState::StartingCommand { send_at: at } if now >= at => {
                 self.state = evict_or_delete_pod(self.pod, settings.past_budgets, settings, turn);
             }
-            EvictionState::Held
-            | EvictionState::Spared(_)
-            | EvictionState::Launching { .. }
-            | EvictionState::Asking { .. }
-            | EvictionState::Over(_) => {}
-            EvictionState::Refused { .. } if now >= self.bypass => {
+            EvictionState::AwaitingNonCriticalPods
+            | EvictionState::ProtectedByAnnotation(_)
+            | EvictionState::StartingCommand { .. }
+            | EvictionState::RequestInFlight { .. }
+            | EvictionState::Finished(_) => {}
+            EvictionState::BlockedByPdb { .. } if now >= self.bypass_pdb_at => {
                 self.state = evict_or_delete_pod(self.pod, true, settings, turn)
             }
-            EvictionState::Refused { asked, known } => {
+            EvictionState::BlockedByPdb { sent_at: asked, seen_revision: known } => {
                 let poll = self.retry_schedule(settings);
                 if now > asked && poll.ticks_at(now) && self.is_within_drain_attempt(settings, now) {
                     self.retries = poll.passed(now);
                     if now >= deadline {
                         self.retries = self.retries.saturating_sub(1);
-                        self.state = EvictionState::Over(Some(DrainError::Refused(self.pod)));
+                        self.state = EvictionState::Finished(Some(DrainError::Refused(self.pod)));
                     } else if eviction_retry_may_differ(turn.seen, known) {
                         let script = turn.command_time(settings.retry_time);
                         self.state = match turn.command_time(settings.command_time) + script {
                             Span::ZERO => evict_or_delete_pod(self.pod, settings.past_budgets, settings, turn),
-                            time => EvictionState::Launching { at: now + time },
+                            time => EvictionState::StartingCommand { send_at: now + time },
                         };
                     }
                 }
             }
-            EvictionState::Leaving { since }
+            EvictionState::Terminating { since }
                 if deletion_poll_schedule(since, settings).ticks_at(now)
                     && self.is_within_drain_attempt(settings, now) =>
             {
                 let skipped = self.stop_waiting_for_pod_at(node, settings, turn.seen) <= now;
                 self.state = match self.final_state_if_polled_now(turn.seen) {
                     Some(state) => state,
-                    None if skipped => EvictionState::Over(None),
-                    None if now >= deadline => EvictionState::Over(Some(DrainError::Terminating(self.pod))),
+                    None if skipped => EvictionState::Finished(None),
+                    None if now >= deadline => EvictionState::Finished(Some(DrainError::Terminating(self.pod))),
                     None => self.state,
                 };
             }
-            EvictionState::Leaving { .. } => {}
+            EvictionState::Terminating { .. } => {}
         }
     }
 
@@ -168,9 +170,9 @@ impl EvictionTask {
         now: Time,
     ) -> EvictionState {
         match result {
-            Ok(()) => EvictionState::Leaving { since: now },
-            Err(ApiError::NotFound) => EvictionState::Over(None),
-            Err(ApiError::TooManyRequests) => EvictionState::Refused { asked: sent_at, known: seen_revision },
+            Ok(()) => EvictionState::Terminating { since: now },
+            Err(ApiError::NotFound) => EvictionState::Finished(None),
+            Err(ApiError::TooManyRequests) => EvictionState::BlockedByPdb { sent_at, seen_revision },
             Err(
                 error @ (ApiError::Refused
                 | ApiError::Reset
@@ -181,7 +183,7 @@ impl EvictionTask {
                 | ApiError::Forbidden
                 | ApiError::Members
                 | ApiError::Webhook),
-            ) => EvictionState::Over(Some(DrainError::Evict(self.pod, error))),
+            ) => EvictionState::Finished(Some(DrainError::Evict(self.pod, error))),
         }
     }
 
@@ -199,8 +201,8 @@ impl EvictionTask {
     /// Returns the task's final state if polling the terminating pod now would end the task.
     fn final_state_if_polled_now(&self, cluster_view: &Reported<'_>) -> Option<EvictionState> {
         match cluster_view.api {
-            Err(error) => Some(EvictionState::Over(Some(DrainError::Poll(self.pod, error)))),
-            Ok(()) => self.gone.then_some(EvictionState::Over(None)),
+            Err(error) => Some(EvictionState::Finished(Some(DrainError::Poll(self.pod, error)))),
+            Ok(()) => self.is_pod_gone.then_some(EvictionState::Finished(None)),
         }
     }
 
@@ -217,23 +219,25 @@ impl EvictionTask {
         wakeups: &mut WakeupSet,
     ) {
         let (poll, has_changed) = match self.state {
-            EvictionState::Launching { at } => return wakeups.wake_no_later_than(at),
-            EvictionState::Spared(protection) => {
+            EvictionState::StartingCommand { send_at: at } => return wakeups.wake_no_later_than(at),
+            EvictionState::ProtectedByAnnotation(protection) => {
                 wakeups.add_wait_reason(protection.wait_reason(cluster_view));
-                wakeups.wake_on_change(deletion_poll_schedule(self.first, settings), Sight::End(self.pod));
-                return wakeups.wake_no_later_than(protection.until.min(self.bypass));
+                wakeups.wake_on_change(deletion_poll_schedule(self.first_attempt_at, settings), Sight::End(self.pod));
+                return wakeups.wake_no_later_than(protection.until.min(self.bypass_pdb_at));
             }
-            EvictionState::Over(Some(DrainError::Evict(pod, ApiError::SeveralBudgets))) => {
+            EvictionState::Finished(Some(DrainError::Evict(pod, ApiError::SeveralBudgets))) => {
                 return wakeups.add_wait_reason(NotYet::SeveralBudgets { pod });
             }
-            EvictionState::Held | EvictionState::Asking { .. } | EvictionState::Over(_) => return,
-            EvictionState::Refused { known, .. } => {
+            EvictionState::AwaitingNonCriticalPods
+            | EvictionState::RequestInFlight { .. }
+            | EvictionState::Finished(_) => return,
+            EvictionState::BlockedByPdb { seen_revision: known, .. } => {
                 wakeups.add_wait_reason(NotYet::BudgetSpent { pod: self.pod });
-                wakeups.wake_no_later_than(self.bypass);
+                wakeups.wake_no_later_than(self.bypass_pdb_at);
                 wakeups.wake_on_change(self.retry_schedule(settings), Sight::Anything);
                 (self.retry_schedule(settings), eviction_retry_may_differ(cluster_view, known))
             }
-            EvictionState::Leaving { since } => {
+            EvictionState::Terminating { since } => {
                 let poll = deletion_poll_schedule(since, settings);
                 wakeups.add_wait_reason(NotYet::Terminating { pod: self.pod });
                 wakeups.wake_on_change(poll, Sight::End(self.pod));
@@ -249,8 +253,14 @@ impl EvictionTask {
                 (poll, self.final_state_if_polled_now(cluster_view).is_some())
             }
         };
-        let next = || if self.ticks.next > cluster_view.now { self.ticks.next } else { poll.after(cluster_view.now) };
-        wakeups.wake_no_later_than(if deadline > cluster_view.now { self.ticks.last } else { next() });
+        let next = || {
+            if self.poll_times.next_poll > cluster_view.now {
+                self.poll_times.next_poll
+            } else {
+                poll.after(cluster_view.now)
+            }
+        };
+        wakeups.wake_no_later_than(if deadline > cluster_view.now { self.poll_times.deadline_poll } else { next() });
         if has_changed {
             wakeups.wake_no_later_than(self.next_poll_in_drain_attempt(settings, next()));
         }
@@ -268,7 +278,11 @@ pub(super) fn evict_or_delete_pod(
     let shorter = settings.grace_max.filter(|most| own > *most);
     let grace = forced.or(settings.grace).or(shorter);
     let order = turn.give(if bypass_pdbs { Command::Delete { pod, grace } } else { Command::Evict { pod, grace } });
-    EvictionState::Asking { order, asked: turn.now(), known: turn.seen.store().revision() }
+    EvictionState::RequestInFlight {
+        command_id: order,
+        sent_at: turn.now(),
+        seen_revision: turn.seen.store().revision(),
+    }
 }
 
 fn deletion_poll_schedule(since: Time, settings: &DrainSettings) -> Poll {

@@ -78,14 +78,14 @@ impl Group {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Place {
     pool: Option<PoolId>,
-    master: Option<MasterId>,
+    control_plane_id: Option<MasterId>,
     slot: u32,
 }
 
 impl Place {
     /// Returns the position in its node group that `machine` occupies.
     pub fn of(machine: &Instance) -> Place {
-        Place { pool: machine.pool, master: machine.master, slot: machine.slot }
+        Place { pool: machine.pool, control_plane_id: machine.master, slot: machine.slot }
     }
     /// Whether this is position number `slot` in `pool` (`None` for the control plane).
     pub fn is(self, pool: Option<PoolId>, slot: u32) -> bool {
@@ -94,19 +94,19 @@ impl Place {
     /// Returns the position of an additional control-plane node. It matches any control-plane instance launched at
     /// position number `slot`.
     pub fn of_new_master(slot: u32) -> Place {
-        Place { pool: None, master: None, slot }
+        Place { pool: None, control_plane_id: None, slot }
     }
     /// Returns the number of this position within its node group.
     pub fn slot(self) -> u32 {
         self.slot
     }
-    fn is_slot_occupied_by(self, machine: &Instance) -> bool {
-        let same = machine.pool == self.pool && machine.slot == self.slot;
-        same && (self.master.is_none() || machine.master == self.master)
+    fn is_slot_occupied_by(self, instance: &Instance) -> bool {
+        let same = instance.pool == self.pool && instance.slot == self.slot;
+        same && (self.control_plane_id.is_none() || instance.master == self.control_plane_id)
     }
     /// Returns position number `slot` in a worker node pool.
     pub fn in_pool(pool: PoolId, slot: u32) -> Place {
-        Place { pool: Some(pool), master: None, slot }
+        Place { pool: Some(pool), control_plane_id: None, slot }
     }
 }
 
@@ -157,7 +157,7 @@ impl Machine {
                     let machine = seen.instance(*node);
                     machine.running && place.is_slot_occupied_by(machine)
                 };
-                seen.census.instances_in_slot(place.slot).take_while(|node| node.index() >= from).find(takes)
+                seen.instance_index.instances_in_slot(place.slot).take_while(|node| node.index() >= from).find(takes)
             }
         }
     }

@@ -14,18 +14,23 @@ const RETRY_DELAY: Span = Span::secs(1);
 /// Node commands, such as cordons, that are sent together and tracked until all succeed or the batch fails.
 #[derive(Clone, Debug)]
 pub(super) struct CommandBatch {
-    ahead: Vec<Command>,
-    asked: Vec<(u32, Command)>,
-    failed: Option<ApiError>,
+    unsent: Vec<Command>,
+    in_flight: Vec<(u32, Command)>,
+    last_error: Option<ApiError>,
     /// When commands were last sent. Retries are aligned to this time.
-    since: crate::base::Time,
+    last_sent_at: crate::base::Time,
     started: bool,
 }
 
 impl CommandBatch {
-    /// Creates a batch of the given commands.
     pub(super) fn new(commands: Vec<Command>, turn: &Turn<'_, '_>) -> CommandBatch {
-        CommandBatch { ahead: commands, asked: Vec::new(), failed: None, since: turn.now(), started: false }
+        CommandBatch {
+            unsent: commands,
+            in_flight: Vec::new(),
+            last_error: None,
+            last_sent_at: turn.now(),
+            started: false,
+        }
     }
     /// Creates a batch with one command for each node.
     pub(super) fn for_nodes(
@@ -43,38 +48,39 @@ impl CommandBatch {
         retry_failures: bool,
         turn: &mut Turn<'_, '_>,
     ) -> Option<Result<(), ApiError>> {
-        for (order, command) in std::mem::take(&mut self.asked) {
+        for (order, command) in std::mem::take(&mut self.in_flight) {
             match turn.answer(order) {
-                None => self.asked.push((order, command)),
+                None => self.in_flight.push((order, command)),
                 Some(Ok(()) | Err(ApiError::NotFound)) => {}
                 Some(Err(error)) => {
-                    self.failed = Some(error);
-                    self.ahead.push(command);
+                    self.last_error = Some(error);
+                    self.unsent.push(command);
                 }
             }
         }
-        if let (Some(error), false) = (self.failed, retry_failures) {
+        if let (Some(error), false) = (self.last_error, retry_failures) {
             return Some(Err(error));
         }
         // Do not retry while the API server is unreachable.
-        let again = turn.now() > self.since && self.retry_schedule().ticks_at(turn.now()) && turn.seen.api.is_ok();
+        let again =
+            turn.now() > self.last_sent_at && self.retry_schedule().ticks_at(turn.now()) && turn.seen.api.is_ok();
         let due = !self.started || again;
-        if due && !self.ahead.is_empty() {
-            (self.started, self.since, self.failed) = (true, turn.now(), None);
-            for command in std::mem::take(&mut self.ahead) {
-                self.asked.push((turn.give(command), command));
+        if due && !self.unsent.is_empty() {
+            (self.started, self.last_sent_at, self.last_error) = (true, turn.now(), None);
+            for command in std::mem::take(&mut self.unsent) {
+                self.in_flight.push((turn.give(command), command));
             }
         }
-        (self.ahead.is_empty() && self.asked.is_empty()).then_some(Ok(()))
+        (self.unsent.is_empty() && self.in_flight.is_empty()).then_some(Ok(()))
     }
 
     fn retry_schedule(&self) -> Poll {
-        Poll { phase: self.since, period: RETRY_DELAY }
+        Poll { phase: self.last_sent_at, period: RETRY_DELAY }
     }
 
     /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
-        if !self.ahead.is_empty() {
+        if !self.unsent.is_empty() {
             turn.blocked(NotYet::ApiSilent);
             turn.poll(self.retry_schedule(), Sight::Anything);
             if turn.seen.api.is_ok() {

@@ -26,7 +26,7 @@ pub enum Condition {
     OtherMasters,
     /// Every etcd member is serving, and none is a learner.
     Etcd,
-    /// Every etcd member is serving, and the cluster does not have exactly two members, which tolerates no failure.
+    /// Every etcd member is serving, and there are not exactly two members, because two cannot tolerate a failure.
     EtcdSpare,
     /// The node's etcd member can be removed safely: a majority of the remaining members are healthy, there is no
     /// learner, and another control-plane node has all its static pods Ready.
@@ -41,12 +41,12 @@ pub enum Condition {
     Apps,
     /// kOps cluster validation would pass.
     Validation,
-    /// No PodDisruptionBudget is configured so that it can never allow an eviction.
+    /// No PodDisruptionBudget has a `maxUnavailable` of zero, which would block every eviction.
     BudgetsPermit,
 }
 
 impl Condition {
-    /// Every condition.
+    /// All health check conditions.
     pub const ALL: [Condition; 14] = [
         Condition::Api,
         Condition::NodeReady,
@@ -109,9 +109,9 @@ impl Condition {
 pub(super) struct HealthCheckScope<'a> {
     pub(super) group: Group,
     /// The instance being upgraded, or `None` for a check of the whole group.
-    pub(super) machine: Option<Machine>,
+    pub(super) instance: Option<Machine>,
     /// The group's surge nodes.
-    pub(super) extras: &'a [Machine],
+    pub(super) surge_nodes: &'a [Machine],
 }
 
 /// Returns why `condition` is not met, or `None` if it is.
@@ -125,14 +125,14 @@ pub(super) fn unmet_condition_reason(
     }
     match condition {
         Condition::Api => None,
-        Condition::NodeReady => scope.machine.and_then(|machine| not_ready_reason(machine, cluster_view)),
+        Condition::NodeReady => scope.instance.and_then(|machine| not_ready_reason(machine, cluster_view)),
         Condition::StaticPods => {
-            let node = scope.machine.and_then(|machine| machine.node(cluster_view))?;
+            let node = scope.instance.and_then(|machine| machine.node(cluster_view))?;
             cluster_view.instance(node).master.and_then(|master| static_pod_unready_reason(master, false, cluster_view))
         }
         Condition::ControlPlane => control_plane_unhealthy_reason(None, cluster_view),
         Condition::OtherMasters => {
-            let own = scope.machine.and_then(|machine| machine.node(cluster_view));
+            let own = scope.instance.and_then(|machine| machine.node(cluster_view));
             control_plane_unhealthy_reason(own, cluster_view)
         }
         Condition::EtcdSpare if cluster_view.spec.control_plane.replicas == 2 => {
@@ -144,10 +144,10 @@ pub(super) fn unmet_condition_reason(
             .find(|master| !cluster_view.static_pod(*master, MasterProcess::Etcd).ready)
             .map(|master| format!("the etcd member on control-plane node {} is not serving", master.0 + 1)),
         Condition::MemberRemovable => {
-            let node = scope.machine.and_then(|machine| machine.node(cluster_view))?;
+            let node = scope.instance.and_then(|machine| machine.node(cluster_view))?;
             cluster_view.instance(node).master.and_then(|master| etcd_removal_unsafe_reason(master, cluster_view))
         }
-        Condition::ExtrasReady => scope.extras.iter().find_map(|machine| not_ready_reason(*machine, cluster_view)),
+        Condition::ExtrasReady => scope.surge_nodes.iter().find_map(|machine| not_ready_reason(*machine, cluster_view)),
         Condition::ExtrasInEachZone => zone_without_ready_new_node(scope, cluster_view),
         Condition::GroupReady => node_group_unready_reason(scope.group, cluster_view),
         Condition::Apps => workload_unready_reason(cluster_view),
@@ -258,12 +258,12 @@ fn zone_without_ready_new_node(scope: HealthCheckScope<'_>, cluster_view: &Repor
     let wanted = scope.group.machines(cluster_view).map(|(_, machine)| machine.zone);
     for zone in wanted {
         if !nodes.iter().any(|node| zone_of(*node) == zone && ready(node)) {
-            let refused = scope.extras.iter().find_map(|machine| not_launched_reason(*machine, cluster_view));
+            let refused = scope.surge_nodes.iter().find_map(|machine| not_launched_reason(*machine, cluster_view));
             let why = refused.map_or(String::new(), |why| format!(": {why}"));
             return Some(format!("no new node is ready in zone {}{why}", zone.0 + 1));
         }
     }
-    scope.extras.iter().find_map(|machine| not_ready_reason(*machine, cluster_view))
+    scope.surge_nodes.iter().find_map(|machine| not_ready_reason(*machine, cluster_view))
 }
 
 fn workload_unready_reason(cluster_view: &Reported<'_>) -> Option<String> {

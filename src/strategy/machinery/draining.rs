@@ -9,45 +9,44 @@ use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
 use crate::world::store::ApiError;
 
-/// How a tool drains a node group, beyond what its plan can express.
+/// Drain options that a public `Plan` cannot express: honored annotations and a group-wide timeout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ExtraDrainOptions {
-    pub(super) honors: HonoredAnnotations,
+    pub(super) honored_annotations: HonoredAnnotations,
     /// Whether one timeout covers the drains of all the group's nodes, rather than each.
-    pub(super) shares_timeout: bool,
+    pub(super) has_group_wide_timeout: bool,
 }
 
 impl ExtraDrainOptions {
     pub(super) const DEFAULT: ExtraDrainOptions =
-        ExtraDrainOptions { honors: HonoredAnnotations::Nothing, shares_timeout: false };
+        ExtraDrainOptions { honored_annotations: HonoredAnnotations::Nothing, has_group_wide_timeout: false };
 }
 
-/// A drain step in progress.
 #[derive(Clone, Debug)]
 pub(super) struct DrainInProgress {
     drain: drain::Drain,
     /// Whether the drain has timed out and is now deleting the remaining pods, bypassing PodDisruptionBudgets.
-    forced: bool,
+    is_force_deleting: bool,
     /// Set while the node is being uncordoned after a failed drain: the uncordon command's ID and the failure.
-    gives_up: Option<(u32, DrainFailure)>,
+    uncordon_after_failure: Option<(u32, DrainFailure)>,
 }
 
 /// Why a drain failed.
 #[derive(Clone, Debug)]
 pub(super) struct DrainFailure {
     /// The error message, worded as the upgrade tool would print it.
-    pub(super) text: String,
+    pub(super) message: String,
     /// Whether a retry is pointless until the cluster changes.
-    pub(super) settled: bool,
+    pub(super) retry_is_futile: bool,
 }
 
 impl DrainInProgress {
     /// Starts to drain a node, without cordoning it.
-    pub(super) fn begin(node: NodeId, plan: Drain, annotations: HonoredAnnotations) -> DrainInProgress {
+    pub(super) fn begin(node: NodeId, drain_config: Drain, annotations: HonoredAnnotations) -> DrainInProgress {
         DrainInProgress {
-            drain: drain::Drain::of_cordoned(node, plan.how).honoring_annotations(annotations),
-            forced: false,
-            gives_up: None,
+            drain: drain::Drain::of_cordoned(node, drain_config.how).honoring_annotations(annotations),
+            is_force_deleting: false,
+            uncordon_after_failure: None,
         }
     }
 
@@ -55,10 +54,10 @@ impl DrainInProgress {
     pub(super) fn advance_to_result(
         &mut self,
         node: NodeId,
-        plan: Drain,
+        drain_config: Drain,
         turn: &mut Turn<'_, '_>,
     ) -> Option<Result<(), DrainFailure>> {
-        if let Some((order, failure)) = &self.gives_up {
+        if let Some((order, failure)) = &self.uncordon_after_failure {
             let _ = turn.answer(*order)?;
             return Some(Err(failure.clone()));
         }
@@ -69,19 +68,21 @@ impl DrainInProgress {
             turn.remark(text);
         }
         let Some(text) = drained.failure(label, turn.seen) else { return Some(Ok(())) };
-        if self.forced || (failed_only_by_timeout(&drained) && plan.on_deadline == OnDeadline::GoOn) {
+        if self.is_force_deleting || (failed_only_by_timeout(&drained) && drain_config.on_deadline == OnDeadline::GoOn)
+        {
             turn.remark(format!("continuing despite an incomplete drain: {text}"));
             return Some(Ok(()));
         }
-        match plan.on_deadline {
+        match drain_config.on_deadline {
             OnDeadline::Force(wait) if failed_only_by_timeout(&drained) => {
                 turn.remark(format!("deleting the remaining pods, bypassing PodDisruptionBudgets: {text}"));
-                self.force_delete_pods(node, plan.how, wait);
+                self.force_delete_pods(node, drain_config.how, wait);
                 // Start deleting the remaining pods immediately.
                 self.drain.step(turn).map(|_| Ok(()))
             }
             OnDeadline::Uncordon => {
-                self.gives_up = Some((turn.give(Command::Uncordon(node)), build_drain_failure(text, &drained)));
+                self.uncordon_after_failure =
+                    Some((turn.give(Command::Uncordon(node)), build_drain_failure(text, &drained)));
                 None
             }
             OnDeadline::Fail | OnDeadline::Force(_) | OnDeadline::GoOn => {
@@ -91,14 +92,14 @@ impl DrainInProgress {
     }
 
     fn force_delete_pods(&mut self, node: NodeId, settings: DrainSettings, wait: Span) {
-        self.forced = true;
+        self.is_force_deleting = true;
         let settings = DrainSettings { past_budgets: true, timeout: Some(wait), attempts: None, ..settings };
         self.drain = drain::Drain::of_cordoned(node, settings);
     }
 
     /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
-        if self.gives_up.is_none() {
+        if self.uncordon_after_failure.is_none() {
             self.drain.arm(turn);
         }
     }
@@ -108,7 +109,7 @@ fn build_drain_failure(text: String, drained: &Drained) -> DrainFailure {
     let settled = |error: &DrainError| {
         error.is_filter_rejection() || matches!(error, DrainError::Evict(_, ApiError::SeveralBudgets))
     };
-    DrainFailure { text, settled: drained.errors.iter().all(settled) }
+    DrainFailure { message: text, retry_is_futile: drained.errors.iter().all(settled) }
 }
 
 /// Whether the drain failed only because it timed out.

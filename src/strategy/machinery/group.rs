@@ -26,73 +26,72 @@ use crate::world::messages::fact::StepPhase;
 /// Why a node group's upgrade was aborted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct GroupAbortReason {
-    /// The error message.
-    pub(super) text: String,
+    pub(super) message: String,
     /// Whether the error also stops the whole plan.
-    pub(super) stops: bool,
+    pub(super) stops_plan: bool,
 }
 
 /// The state machine of one node group's upgrade.
 #[derive(Clone, Debug)]
 pub(super) struct GroupUpgrade {
     group: Group,
-    rules: ExtraDrainOptions,
+    drain_options: ExtraDrainOptions,
     /// All nodes selected for upgrade.
     selected: Vec<NodeId>,
     /// Size of the group when its upgrade started.
-    size: usize,
+    initial_size: usize,
     pending: VecDeque<NodeId>,
     /// The reason for the rollback. Empty unless the group is rolling back.
-    goes_back: String,
+    rollback_reason: String,
     /// Nodes that an interrupted run already upgraded or removed from etcd, each with the index of the step to resume
     /// at.
-    half_way: Vec<(NodeId, usize)>,
+    partly_upgraded: Vec<(NodeId, usize)>,
     running: Vec<NodeUpgrade>,
     /// When the first node's upgrade started.
-    began: Option<Time>,
+    start_time: Option<Time>,
     /// When the upgrade plan's first stage began.
-    waits_since: Time,
-    extras: Vec<Machine>,
+    waiting_since: Time,
+    surge_nodes: Vec<Machine>,
     /// Whether the cloud provider lacked capacity for the full surge, so that nodes are upgraded one at a time with a
     /// single surge node.
-    is_short: bool,
+    lacks_surge_capacity: bool,
     /// Surge nodes that an interrupted run launched but did not use.
-    left_over: Vec<NodeId>,
+    leftover_surge_nodes: Vec<NodeId>,
     /// Number of instances above the group's size that an interrupted run added.
-    surplus: usize,
-    claimed: Vec<u32>,
-    quarantined: usize,
+    surplus_instances: usize,
+    claimed_slots: Vec<u32>,
+    quarantined_nodes: usize,
     /// Whether the old nodes have been deleted, which makes a rollback impossible.
-    retired: bool,
+    old_nodes_deleted: bool,
     state: GroupState,
 }
 
 #[derive(Clone, Debug)]
 enum GroupState {
     Begin,
-    Before(HealthCheckInProgress),
-    Surge(HealthCheckInProgress),
-    Premark(CommandBatch),
+    PreUpgradeCheck(HealthCheckInProgress),
+    AwaitingSurgeNodes(HealthCheckInProgress),
+    MarkingOldNodes(CommandBatch),
     Rolling,
     /// Waiting between two batches of node upgrades until this time.
     BatchSoak(Time),
     /// About to start the finishing step with this index in `Stage::finish`.
-    Finish(usize),
+    StartFinishStep(usize),
     FinishSoak {
-        at: usize,
+        step_index: usize,
         until: Time,
         rolls_back: bool,
     },
-    FinishGate(usize, HealthCheckInProgress),
+    PostUpgradeCheck(usize, HealthCheckInProgress),
     /// Removing the surge nodes, as the finishing step with this index. `running` holds the removal in progress.
-    Extras(usize),
+    RemovingSurgeNodes(usize),
     /// Aborting: node upgrades in progress finish, but no new ones start.
     Abort(GroupAbortReason),
     /// Rolling back: returning the old nodes to service.
-    Uncordon(CommandBatch),
+    RollbackUncordon(CommandBatch),
     /// Rolling back: draining and removing the new nodes.
-    Back,
-    Over(Result<(), GroupAbortReason>),
+    RollbackRemoveNewNodes,
+    Finished(Result<(), GroupAbortReason>),
 }
 
 impl GroupState {
@@ -101,12 +100,18 @@ impl GroupState {
         match self {
             GroupState::Rolling
             | GroupState::BatchSoak(_)
-            | GroupState::Finish(_)
+            | GroupState::StartFinishStep(_)
             | GroupState::FinishSoak { .. }
-            | GroupState::FinishGate(..)
-            | GroupState::Extras(_) => true,
-            GroupState::Begin | GroupState::Before(_) | GroupState::Surge(_) | GroupState::Premark(_) => false,
-            GroupState::Abort(_) | GroupState::Uncordon(_) | GroupState::Back | GroupState::Over(_) => false,
+            | GroupState::PostUpgradeCheck(..)
+            | GroupState::RemovingSurgeNodes(_) => true,
+            GroupState::Begin
+            | GroupState::PreUpgradeCheck(_)
+            | GroupState::AwaitingSurgeNodes(_)
+            | GroupState::MarkingOldNodes(_) => false,
+            GroupState::Abort(_)
+            | GroupState::RollbackUncordon(_)
+            | GroupState::RollbackRemoveNewNodes
+            | GroupState::Finished(_) => false,
         }
     }
 }
@@ -122,7 +127,8 @@ impl GroupUpgrade {
         turn: &Turn<'_, '_>,
     ) -> Option<GroupUpgrade> {
         let seen = turn.seen;
-        let SelectedNodes { nodes, half_way, size } = select_nodes_to_upgrade(group, stage, plan_start, turn);
+        let SelectedNodes { nodes, partly_upgraded: half_way, group_size: size } =
+            select_nodes_to_upgrade(group, stage, plan_start, turn);
         // Only a single node pool or the control plane can have surge nodes.
         let launches = matches!(group, Group::Masters | Group::Workers(_));
         let (own, others): (Vec<NodeId>, Vec<NodeId>) =
@@ -134,33 +140,33 @@ impl GroupUpgrade {
         let unfinished = !own.is_empty() && stage.finish.iter().any(shrinks);
         (!nodes.is_empty() || unfinished).then(|| GroupUpgrade {
             group,
-            rules: ExtraDrainOptions::DEFAULT,
-            surplus,
-            size: size.saturating_sub(own.len()),
+            drain_options: ExtraDrainOptions::DEFAULT,
+            surplus_instances: surplus,
+            initial_size: size.saturating_sub(own.len()),
             pending: nodes.iter().copied().collect(),
-            goes_back: String::new(),
+            rollback_reason: String::new(),
             selected: nodes,
-            half_way,
+            partly_upgraded: half_way,
             running: Vec::new(),
-            began: None,
-            waits_since: plan_start,
-            extras: Vec::new(),
-            is_short: false,
-            left_over: own,
-            claimed: Vec::new(),
-            quarantined: 0,
-            retired: false,
+            start_time: None,
+            waiting_since: plan_start,
+            surge_nodes: Vec::new(),
+            lacks_surge_capacity: false,
+            leftover_surge_nodes: own,
+            claimed_slots: Vec::new(),
+            quarantined_nodes: 0,
+            old_nodes_deleted: false,
             state: GroupState::Begin,
         })
     }
 
-    /// Records the time since which the group has been waiting for its upgrade to start.
-    pub(super) fn with_wait_start(self, since: Time) -> GroupUpgrade {
-        GroupUpgrade { waits_since: since, ..self }
+    /// Sets the time from which the group counts as waiting for its upgrade to start.
+    pub(super) fn with_wait_start_time(self, since: Time) -> GroupUpgrade {
+        GroupUpgrade { waiting_since: since, ..self }
     }
 
     pub(super) fn with_drain_rules(self, rules: ExtraDrainOptions) -> GroupUpgrade {
-        GroupUpgrade { rules, ..self }
+        GroupUpgrade { drain_options: rules, ..self }
     }
 
     pub(super) fn group(&self) -> Group {
@@ -169,7 +175,7 @@ impl GroupUpgrade {
 
     /// Returns the result once the group's upgrade has finished.
     pub(super) fn result(&self) -> Option<&Result<(), GroupAbortReason>> {
-        if let GroupState::Over(result) = &self.state { Some(result) } else { None }
+        if let GroupState::Finished(result) = &self.state { Some(result) } else { None }
     }
 
     /// Advances the group's upgrade as far as possible. `window_open` is whether the maintenance window lets a node
@@ -184,15 +190,15 @@ impl GroupUpgrade {
 
     fn advance_node_upgrades(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) {
         let (back, on_error) = match self.state {
-            GroupState::Back => (
+            GroupState::RollbackRemoveNewNodes => (
                 rollback_steps::new_node_removal_steps(self.group, stage),
                 rollback_steps::rollback_error_policy(self.group),
             ),
             _ => (Vec::new(), stage.on_error),
         };
         let steps = node_steps_for_state(&self.state, stage, &back);
-        let (group, extras, size) = (self.group, self.extras.as_slice(), self.size);
-        let (claimed, left_over) = (&mut self.claimed, &mut self.left_over);
+        let (group, extras, size) = (self.group, self.surge_nodes.as_slice(), self.initial_size);
+        let (claimed, left_over) = (&mut self.claimed_slots, &mut self.leftover_surge_nodes);
         let surging = self.running.iter().filter(|unit| unit.has_surge_node()).count();
         let taken = self.running.iter().any(|unit| unit.passed_etcd_quorum_check() && unit.result().is_none());
         let last = |running: &[NodeUpgrade]| {
@@ -203,28 +209,28 @@ impl GroupUpgrade {
         let mut context = GroupUpgradeContext {
             group,
             stage,
-            honors: self.rules.honors,
-            shared_timeout_since: self.began.filter(|_| self.rules.shares_timeout),
+            honored_annotations: self.drain_options.honored_annotations,
+            shared_timeout_since: self.start_time.filter(|_| self.drain_options.has_group_wide_timeout),
             on_error: &on_error,
-            claimed,
-            extras,
-            surging,
-            size,
-            taken,
-            left_over,
-            held_at,
+            claimed_slots: claimed,
+            surge_nodes: extras,
+            surge_replacement_count: surging,
+            group_size: size,
+            is_quorum_guard_held: taken,
+            leftover_surge_nodes: left_over,
+            lockstep_step_index: held_at,
         };
         let mut freed = false;
         for unit in &mut self.running {
             let (surged, alone, over) =
                 (unit.has_surge_node(), unit.passed_etcd_quorum_check(), unit.result().is_some());
             unit.advance_all_steps(steps, &mut context, turn);
-            context.surging += usize::from(!surged && unit.has_surge_node());
-            context.taken |= !alone && unit.passed_etcd_quorum_check();
+            context.surge_replacement_count += usize::from(!surged && unit.has_surge_node());
+            context.is_quorum_guard_held |= !alone && unit.passed_etcd_quorum_check();
             freed |= unit.passed_etcd_quorum_check() && !over && unit.result().is_some();
         }
-        // A node that had passed the etcd quorum guard ended its upgrade, or the slowest node finished its step, which
-        // may unblock a node that the loop above already visited.
+        // Run again if a node released the etcd quorum guard or the slowest node finished its step, because either may
+        // unblock a node that was already visited.
         if freed || last(&self.running) != held_at {
             self.advance_node_upgrades(stage, turn);
         }
@@ -236,15 +242,15 @@ impl GroupUpgrade {
         }
         match &mut self.state {
             GroupState::Begin => Some(self.begin_group_upgrade(stage, turn)),
-            GroupState::Before(run) => {
+            GroupState::PreUpgradeCheck(run) => {
                 let run = *run;
                 self.run_pre_upgrade_check(run, stage, turn)
             }
-            GroupState::Surge(run) => {
+            GroupState::AwaitingSurgeNodes(run) => {
                 let run = *run;
                 self.await_surge_nodes(run, stage, turn)
             }
-            GroupState::Premark(sweep) => {
+            GroupState::MarkingOldNodes(sweep) => {
                 let result = sweep.advance_to_result(matches!(stage.on_error.api, Action::Retry(_)), turn)?;
                 turn.end(self.group.unit(), StepPhase::Premarked);
                 let why = result.err().map(|error| {
@@ -255,12 +261,12 @@ impl GroupUpgrade {
             }
             GroupState::Rolling => self.upgrade_nodes(stage, window_open, turn),
             GroupState::BatchSoak(until) => (turn.now() >= *until).then_some(GroupState::Rolling),
-            GroupState::Finish(at) => {
+            GroupState::StartFinishStep(at) => {
                 let at = *at;
                 Some(self.run_finish_step(at, stage, turn))
             }
-            GroupState::FinishSoak { at, until, rolls_back } => {
-                let (next, rolls_back) = (GroupState::Finish(*at + 1), *rolls_back);
+            GroupState::FinishSoak { step_index: at, until, rolls_back } => {
+                let (next, rolls_back) = (GroupState::StartFinishStep(*at + 1), *rolls_back);
                 (turn.now() >= *until).then(|| {
                     turn.end(self.group.unit(), StepPhase::Soak);
                     if rolls_back {
@@ -270,30 +276,32 @@ impl GroupUpgrade {
                     }
                 })
             }
-            GroupState::FinishGate(at, run) => {
+            GroupState::PostUpgradeCheck(at, run) => {
                 let (at, run) = (*at, *run);
                 self.run_post_upgrade_check(at, run, stage, turn)
             }
-            GroupState::Extras(at) => {
+            GroupState::RemovingSurgeNodes(at) => {
                 let at = *at;
                 self.remove_surge_nodes(at, stage, turn)
             }
             GroupState::Abort(left) => {
                 let left = left.clone();
                 self.running.retain(|unit| unit.result().is_none());
-                self.running.is_empty().then_some(GroupState::Over(Err(left)))
+                self.running.is_empty().then_some(GroupState::Finished(Err(left)))
             }
             // Failed commands are retried until they succeed.
-            GroupState::Uncordon(sweep) => sweep.advance_to_result(true, turn).map(|_| GroupState::Back),
-            GroupState::Back => self.roll_back_next_node(turn),
-            GroupState::Over(_) => None,
+            GroupState::RollbackUncordon(sweep) => {
+                sweep.advance_to_result(true, turn).map(|_| GroupState::RollbackRemoveNewNodes)
+            }
+            GroupState::RollbackRemoveNewNodes => self.roll_back_next_node(turn),
+            GroupState::Finished(_) => None,
         }
     }
 
     /// Returns when the operator will cancel this group's upgrade, if that is configured and still possible.
     fn operator_cancel_time(&self, stage: &Stage) -> Option<Time> {
-        let after = stage.rollback.after.filter(|_| !self.retired)?;
-        self.began.filter(|_| self.state.is_upgrading()).map(|began| began + after)
+        let after = stage.rollback.after.filter(|_| !self.old_nodes_deleted)?;
+        self.start_time.filter(|_| self.state.is_upgrading()).map(|began| began + after)
     }
 
     fn run_pre_upgrade_check(
@@ -304,7 +312,7 @@ impl GroupUpgrade {
     ) -> Option<GroupState> {
         let gate = stage.before.as_ref()?;
         let result = run.evaluate_if_due(gate, self.health_check_scope(), turn);
-        self.state = GroupState::Before(run);
+        self.state = GroupState::PreUpgradeCheck(run);
         Some(
             self.state_after_failed_check(result?, gate.class, stage, turn)
                 .unwrap_or_else(|| self.start_group_preparation(stage, turn)),
@@ -319,18 +327,18 @@ impl GroupUpgrade {
         turn: &mut Turn<'_, '_>,
     ) -> Option<GroupState> {
         let Some(Finish::Gate(gate)) = stage.finish.get(step_index) else {
-            return Some(GroupState::Finish(step_index + 1));
+            return Some(GroupState::StartFinishStep(step_index + 1));
         };
         let result = run.evaluate_if_due(gate, self.health_check_scope(), turn);
-        self.state = GroupState::FinishGate(step_index, run);
+        self.state = GroupState::PostUpgradeCheck(step_index, run);
         Some(
             self.state_after_failed_check(result?, gate.class, stage, turn)
-                .unwrap_or(GroupState::Finish(step_index + 1)),
+                .unwrap_or(GroupState::StartFinishStep(step_index + 1)),
         )
     }
 
     fn health_check_scope(&self) -> HealthCheckScope<'_> {
-        HealthCheckScope { group: self.group, machine: None, extras: &self.extras }
+        HealthCheckScope { group: self.group, instance: None, surge_nodes: &self.surge_nodes }
     }
 
     /// Returns the state to enter after a failed health check, or `None` if the check passed or its failure is ignored.
@@ -355,15 +363,16 @@ impl GroupUpgrade {
                 turn.give(Command::SetTemplate { pool, version: turn.seen.target(pool) });
             }
         }
-        // A blue-green upgrade creates a second node group, and Karpenter launches instances without one.
+        // Keep the new nodes out of zone rebalancing: a blue-green upgrade puts them in a second node group, and
+        // Karpenter launches them without a node group.
         if let Group::Workers(pool) = self.group
             && turn.seen.spec.pools[pool].group.rebalance
-            && (stage.finish.contains(&Finish::RetireOld) || self.rules.honors.is_karpenter())
+            && (stage.finish.contains(&Finish::RetireOld) || self.drain_options.honored_annotations.is_karpenter())
         {
             turn.give(Command::SeparateGroup(pool));
         }
         match &stage.before {
-            Some(gate) => GroupState::Before(HealthCheckInProgress::begin(gate, turn.now())),
+            Some(gate) => GroupState::PreUpgradeCheck(HealthCheckInProgress::begin(gate, turn.now())),
             None => self.start_group_preparation(stage, turn),
         }
     }
@@ -375,7 +384,7 @@ impl GroupUpgrade {
         }
         let over = before - self.running.len();
         if self.pending.is_empty() {
-            return self.running.is_empty().then_some(GroupState::Finish(0));
+            return self.running.is_empty().then_some(GroupState::StartFinishStep(0));
         }
         if let Pace::Batches { soak, .. } = stage.pace
             && over > 0
@@ -385,15 +394,15 @@ impl GroupUpgrade {
             return Some(GroupState::BatchSoak(turn.now() + soak));
         }
         let begins = if window_open { self.startable_node_upgrade_count(stage, turn) } else { 0 };
-        let waited = stage.limit.is_some_and(|limit| limit.waited) && self.began.is_none();
-        let since = if waited { self.waits_since } else { turn.now() };
+        let waited = stage.limit.is_some_and(|limit| limit.waited) && self.start_time.is_none();
+        let since = if waited { self.waiting_since } else { turn.now() };
         let under_way = self.running.len();
         for _ in 0..begins {
             let next = self.next_pending_node_index(stage, turn).and_then(|next| self.pending.remove(next));
             let Some(node) = next else { break };
-            let resumed = self.half_way.iter().find(|(other, _)| *other == node).map_or(0, |(_, at)| *at);
+            let resumed = self.partly_upgraded.iter().find(|(other, _)| *other == node).map_or(0, |(_, at)| *at);
             self.running.push(NodeUpgrade::resume_at_step(node, resumed, since));
-            self.began.get_or_insert(turn.now());
+            self.start_time.get_or_insert(turn.now());
         }
         (self.running.len() > under_way).then_some(GroupState::Rolling)
     }
@@ -409,16 +418,16 @@ impl GroupUpgrade {
         }
         self.running.retain(|unit| unit.result().is_none());
         for (node, failure) in failed {
-            match stage.on_error.of(failure.class) {
-                Action::Quarantine(most) if self.quarantined < most.of(self.size).max(1) => {
-                    self.quarantined += 1;
+            match stage.on_error.of(failure.error_class) {
+                Action::Quarantine(most) if self.quarantined_nodes < most.of(self.initial_size).max(1) => {
+                    self.quarantined_nodes += 1;
                     turn.remark(format!(
                         "skipping (quarantining) the failed node and continuing the upgrade: {}",
-                        failure.text
+                        failure.message
                     ));
                 }
                 Action::PutBack => {
-                    turn.remark(format!("uncordoning the node to retry it later: {}", failure.text));
+                    turn.remark(format!("uncordoning the node to retry it later: {}", failure.message));
                     turn.give(Command::Uncordon(node));
                     self.pending.push_back(node);
                 }
@@ -428,7 +437,7 @@ impl GroupUpgrade {
                 | Action::Retry(_)
                 | Action::Hold
                 | Action::Ignore
-                | Action::RollBack => return Some(self.fail_group(failure.class, failure.text, stage, turn)),
+                | Action::RollBack => return Some(self.fail_group(failure.error_class, failure.message, stage, turn)),
             }
         }
         None
@@ -436,40 +445,41 @@ impl GroupUpgrade {
 
     fn run_finish_step(&mut self, step_index: usize, stage: &Stage, turn: &mut Turn<'_, '_>) -> GroupState {
         match stage.finish.get(step_index) {
-            None => GroupState::Over(Ok(())),
+            None => GroupState::Finished(Ok(())),
             Some(Finish::Soak { span, rollback_after }) => {
                 turn.begin(self.group.unit(), StepPhase::Soak);
                 let (until, rolls_back) = match rollback_after {
                     Some(after) if after < span => (turn.now() + *after, true),
                     Some(_) | None => (turn.now() + *span, false),
                 };
-                GroupState::FinishSoak { at: step_index, until, rolls_back }
+                GroupState::FinishSoak { step_index, until, rolls_back }
             }
             // Delay the first check by one interval so that it sees the effect of the commands just sent.
             Some(Finish::Gate(gate)) => {
-                GroupState::FinishGate(step_index, HealthCheckInProgress::begin(gate, turn.now() + gate.every))
+                GroupState::PostUpgradeCheck(step_index, HealthCheckInProgress::begin(gate, turn.now() + gate.every))
             }
             Some(Finish::RemoveExtras(_)) => {
-                let nodes: Vec<NodeId> = self.extras.iter().filter_map(|machine| machine.node(turn.seen)).collect();
+                let nodes: Vec<NodeId> =
+                    self.surge_nodes.iter().filter_map(|machine| machine.node(turn.seen)).collect();
                 // Keep one surge node for each quarantined node.
-                let stay = self.quarantined.min(nodes.len());
+                let stay = self.quarantined_nodes.min(nodes.len());
                 self.pending = nodes[..nodes.len() - stay].iter().copied().collect();
-                GroupState::Extras(step_index)
+                GroupState::RemovingSurgeNodes(step_index)
             }
             Some(Finish::ShrinkGroup(_)) => {
-                let launched = self.extras.iter().filter(|machine| machine.node(turn.seen).is_some()).count();
-                let count = launched.saturating_sub(self.quarantined);
+                let launched = self.surge_nodes.iter().filter(|machine| machine.node(turn.seen).is_some()).count();
+                let count = launched.saturating_sub(self.quarantined_nodes);
                 if let Group::Workers(pool) = self.group {
                     self.pending = turn.seen.scale_in(pool, count).into();
                 }
-                GroupState::Extras(step_index)
+                GroupState::RemovingSurgeNodes(step_index)
             }
             Some(Finish::RetireOld) => {
-                self.retired = true;
+                self.old_nodes_deleted = true;
                 for node in &self.selected {
                     turn.give(Command::Retire(*node));
                 }
-                GroupState::Finish(step_index + 1)
+                GroupState::StartFinishStep(step_index + 1)
             }
         }
     }
@@ -484,9 +494,9 @@ impl GroupUpgrade {
         match self.pending.pop_front() {
             Some(node) => {
                 self.running.push(NodeUpgrade::new(node, turn.now()));
-                Some(GroupState::Extras(step_index))
+                Some(GroupState::RemovingSurgeNodes(step_index))
             }
-            None => Some(GroupState::Finish(step_index + 1)),
+            None => Some(GroupState::StartFinishStep(step_index + 1)),
         }
     }
 
@@ -495,10 +505,10 @@ impl GroupUpgrade {
         let text = format!("node group {}: {text}", self.group.name(turn.seen));
         turn.remark(text.clone());
         match stage.on_error.of(class) {
-            Action::RollBack if !self.retired => self.start_rollback(&text, turn),
+            Action::RollBack if !self.old_nodes_deleted => self.start_rollback(&text, turn),
             action => {
                 self.pending.clear();
-                GroupState::Abort(GroupAbortReason { text, stops: action != Action::StopGroup })
+                GroupState::Abort(GroupAbortReason { message: text, stops_plan: action != Action::StopGroup })
             }
         }
     }
@@ -508,57 +518,58 @@ impl GroupUpgrade {
         if let Some(at) = self.operator_cancel_time(stage) {
             turn.until(at);
         }
-        let back = if let GroupState::Back = self.state {
+        let back = if let GroupState::RollbackRemoveNewNodes = self.state {
             rollback_steps::new_node_removal_steps(self.group, stage)
         } else {
             Vec::new()
         };
         let steps = node_steps_for_state(&self.state, stage, &back);
-        let (group, extras, size, on_error) = (self.group, self.extras.as_slice(), self.size, &stage.on_error);
-        let (claimed, left_over) = (&mut self.claimed, &mut self.left_over);
+        let (group, extras, size, on_error) =
+            (self.group, self.surge_nodes.as_slice(), self.initial_size, &stage.on_error);
+        let (claimed, left_over) = (&mut self.claimed_slots, &mut self.leftover_surge_nodes);
         let (surging, taken, held_at) = (0, false, None);
         let context = GroupUpgradeContext {
             group,
             stage,
-            honors: self.rules.honors,
-            shared_timeout_since: self.began.filter(|_| self.rules.shares_timeout),
+            honored_annotations: self.drain_options.honored_annotations,
+            shared_timeout_since: self.start_time.filter(|_| self.drain_options.has_group_wide_timeout),
             on_error,
-            claimed,
-            extras,
-            surging,
-            size,
-            taken,
-            left_over,
-            held_at,
+            claimed_slots: claimed,
+            surge_nodes: extras,
+            surge_replacement_count: surging,
+            group_size: size,
+            is_quorum_guard_held: taken,
+            leftover_surge_nodes: left_over,
+            lockstep_step_index: held_at,
         };
         for unit in &self.running {
             unit.register_wakeups(steps, &context, turn);
         }
         match &self.state {
-            GroupState::Before(run) => {
+            GroupState::PreUpgradeCheck(run) => {
                 stage.before.iter().for_each(|gate| run.register_wakeups(gate, self.health_check_scope(), turn))
             }
-            GroupState::Surge(run) => {
+            GroupState::AwaitingSurgeNodes(run) => {
                 stage.surge.iter().for_each(|surge| run.register_wakeups(&surge.until, self.health_check_scope(), turn))
             }
-            GroupState::Premark(sweep) | GroupState::Uncordon(sweep) => sweep.register_wakeups(turn),
+            GroupState::MarkingOldNodes(sweep) | GroupState::RollbackUncordon(sweep) => sweep.register_wakeups(turn),
             GroupState::Rolling if window_open => self.register_pending_node_wakeups(stage, turn),
             GroupState::BatchSoak(until) | GroupState::FinishSoak { until, .. } => {
                 turn.until(*until);
                 turn.blocked(NotYet::Pause);
             }
-            GroupState::FinishGate(at, run) => {
+            GroupState::PostUpgradeCheck(at, run) => {
                 if let Some(Finish::Gate(gate)) = stage.finish.get(*at) {
                     run.register_wakeups(gate, self.health_check_scope(), turn);
                 }
             }
             GroupState::Rolling
             | GroupState::Begin
-            | GroupState::Finish(_)
-            | GroupState::Extras(_)
+            | GroupState::StartFinishStep(_)
+            | GroupState::RemovingSurgeNodes(_)
             | GroupState::Abort(_)
-            | GroupState::Back
-            | GroupState::Over(_) => {}
+            | GroupState::RollbackRemoveNewNodes
+            | GroupState::Finished(_) => {}
         }
     }
 }
@@ -566,22 +577,22 @@ impl GroupUpgrade {
 /// Returns the per-node steps that apply in `state`: upgrade, surge node removal or rollback (`rollback_steps`).
 fn node_steps_for_state<'s>(state: &GroupState, stage: &'s Stage, rollback_steps: &'s [Step]) -> &'s [Step] {
     match state {
-        GroupState::Extras(at) => match stage.finish.get(*at) {
+        GroupState::RemovingSurgeNodes(at) => match stage.finish.get(*at) {
             Some(Finish::RemoveExtras(steps) | Finish::ShrinkGroup(steps)) => steps,
             Some(Finish::Soak { .. } | Finish::Gate(_) | Finish::RetireOld) | None => &[],
         },
-        GroupState::Back => rollback_steps,
+        GroupState::RollbackRemoveNewNodes => rollback_steps,
         GroupState::Begin
-        | GroupState::Before(_)
-        | GroupState::Surge(_)
-        | GroupState::Premark(_)
+        | GroupState::PreUpgradeCheck(_)
+        | GroupState::AwaitingSurgeNodes(_)
+        | GroupState::MarkingOldNodes(_)
         | GroupState::Rolling
         | GroupState::BatchSoak(_)
-        | GroupState::Finish(_)
+        | GroupState::StartFinishStep(_)
         | GroupState::FinishSoak { .. }
-        | GroupState::FinishGate(..)
+        | GroupState::PostUpgradeCheck(..)
         | GroupState::Abort(_)
-        | GroupState::Uncordon(_)
-        | GroupState::Over(_) => &stage.steps,
+        | GroupState::RollbackUncordon(_)
+        | GroupState::Finished(_) => &stage.steps,
     }
 }

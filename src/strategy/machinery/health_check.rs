@@ -7,12 +7,11 @@ use crate::base::Time;
 use crate::strategy::actor::{NotYet, Poll};
 use crate::strategy::turn::Turn;
 
-/// A health check in progress.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct HealthCheckInProgress {
-    passed: u32,
+    consecutive_successes: u32,
     deadline: Time,
-    next: NextPoll,
+    next_poll: NextPoll,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -20,14 +19,14 @@ enum NextPoll {
     /// The next check is at this time.
     At(Time),
     /// A check failed at this time; retries follow at multiples of the polling interval from then.
-    Retry(Time),
+    RetryAfterFailureAt(Time),
 }
 
 impl HealthCheckInProgress {
     /// Starts the health check. The first poll is at `now`.
     pub(super) fn begin(check: &Gate, now: Time) -> HealthCheckInProgress {
         let deadline = check.deadline.map_or(Time::NEVER, |deadline| now + deadline);
-        HealthCheckInProgress { passed: 0, deadline, next: NextPoll::At(now) }
+        HealthCheckInProgress { consecutive_successes: 0, deadline, next_poll: NextPoll::At(now) }
     }
 
     /// Evaluates the conditions if a poll is due. Returns the result once the health check has passed or timed out.
@@ -38,23 +37,23 @@ impl HealthCheckInProgress {
         turn: &mut Turn<'_, '_>,
     ) -> Option<Result<(), String>> {
         let now = turn.now();
-        let due = match self.next {
+        let due = match self.next_poll {
             NextPoll::At(at) => now >= at,
-            NextPoll::Retry(since) => now > since && poll_schedule(check, since).ticks_at(now),
+            NextPoll::RetryAfterFailureAt(since) => now > since && poll_schedule(check, since).ticks_at(now),
         };
         if !due {
             return None;
         }
         let Some(why) = first_unmet_condition(check, scope, turn) else {
-            self.passed += 1;
-            self.next = NextPoll::At(now + check.again);
-            return (self.passed >= check.times).then_some(Ok(()));
+            self.consecutive_successes += 1;
+            self.next_poll = NextPoll::At(now + check.again);
+            return (self.consecutive_successes >= check.times).then_some(Ok(()));
         };
-        self.passed = 0;
-        self.next = match self.next {
+        self.consecutive_successes = 0;
+        self.next_poll = match self.next_poll {
             // Keep retries aligned to the first failure.
-            NextPoll::Retry(since) => NextPoll::Retry(since),
-            NextPoll::At(_) => NextPoll::Retry(now),
+            NextPoll::RetryAfterFailureAt(since) => NextPoll::RetryAfterFailureAt(since),
+            NextPoll::At(_) => NextPoll::RetryAfterFailureAt(now),
         };
         (now >= self.deadline).then_some(Err(why))
     }
@@ -62,12 +61,12 @@ impl HealthCheckInProgress {
     /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn register_wakeups(&self, check: &Gate, scope: HealthCheckScope<'_>, turn: &mut Turn<'_, '_>) {
         let now = turn.now();
-        match self.next {
+        match self.next_poll {
             NextPoll::At(at) => {
                 turn.until(at);
                 turn.blocked(NotYet::Pause);
             }
-            NextPoll::Retry(since) => {
+            NextPoll::RetryAfterFailureAt(since) => {
                 let tick = poll_schedule(check, since);
                 for condition in &check.conditions {
                     turn.poll(tick, condition.relevant_change_kind());

@@ -26,32 +26,32 @@ use crate::world::store::ApiError;
 /// Why a node's upgrade failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct NodeUpgradeFailure {
-    pub(super) class: Class,
-    pub(super) text: String,
+    pub(super) error_class: Class,
+    pub(super) message: String,
 }
 
 /// State shared by the concurrent node upgrades of one group.
 pub(super) struct GroupUpgradeContext<'a> {
     pub(super) group: Group,
     pub(super) stage: &'a Stage,
-    pub(super) honors: HonoredAnnotations,
+    pub(super) honored_annotations: HonoredAnnotations,
     /// When the group's first drain started, if one timeout covers all of its drains.
     pub(super) shared_timeout_since: Option<Time>,
     pub(super) on_error: &'a OnError,
     /// Positions in the node group for which instances have already been requested.
-    pub(super) claimed: &'a mut Vec<u32>,
+    pub(super) claimed_slots: &'a mut Vec<u32>,
     /// The group's surge nodes.
-    pub(super) extras: &'a [Machine],
+    pub(super) surge_nodes: &'a [Machine],
     /// Number of node upgrades that have a surge replacement.
-    pub(super) surging: usize,
+    pub(super) surge_replacement_count: usize,
     /// Size of the group when its upgrade started.
-    pub(super) size: usize,
+    pub(super) group_size: usize,
     /// Whether an unfinished node upgrade has passed [`Step::QuorumGuard`].
-    pub(super) taken: bool,
+    pub(super) is_quorum_guard_held: bool,
     /// Surge nodes that an interrupted run launched but did not use.
-    pub(super) left_over: &'a mut Vec<NodeId>,
+    pub(super) leftover_surge_nodes: &'a mut Vec<NodeId>,
     /// In lockstep mode, the index of the slowest node's step. No node may start a later step.
-    pub(super) held_at: Option<usize>,
+    pub(super) lockstep_step_index: Option<usize>,
 }
 
 /// The state machine of one node's upgrade.
@@ -59,19 +59,19 @@ pub(super) struct GroupUpgradeContext<'a> {
 pub(super) struct NodeUpgrade {
     node: NodeId,
     /// The instance that the steps currently apply to: the original or its replacement.
-    machine: Machine,
+    instance: Machine,
     /// The surge instance launched to replace this node.
-    successor: Option<Machine>,
+    replacement: Option<Machine>,
     /// Whether this node has passed [`Step::QuorumGuard`].
-    alone: bool,
+    holds_quorum_guard: bool,
     /// Whether the instance is known to be deleted, either by this upgrade or by an external deletion that was already
     /// reported.
-    gone: bool,
+    is_instance_deleted: bool,
     /// When this node's upgrade started.
-    began: Time,
+    start_time: Time,
     /// Index of the current step.
-    at: usize,
-    doing: StepState,
+    current_step: usize,
+    step_state: StepState,
     phase: Option<StepPhase>,
     result: Option<Result<(), NodeUpgradeFailure>>,
 }
@@ -79,21 +79,21 @@ pub(super) struct NodeUpgrade {
 #[derive(Clone, Debug)]
 enum StepState {
     Begin,
-    Asked(u32),
+    AwaitingResponse(u32),
     Drain(DrainInProgress),
-    Swap(StaticPodUpgrade),
-    Gate(HealthCheckInProgress),
-    Until(Time),
+    UpgradingStaticPods(StaticPodUpgrade),
+    HealthCheck(HealthCheckInProgress),
+    WaitingUntil(Time),
     /// Waiting at the quorum guard for another control-plane node to finish.
-    Alone,
+    WaitingAtQuorumGuard,
     /// Failed with this message and left as it is indefinitely (`Action::Hold`).
-    Held(String),
+    HeldAfterFailure(String),
     /// The step failed at `since` and is retried at interval `every`. If `settled`, a retry waits for a cluster change.
-    Again {
-        since: Time,
-        every: Span,
-        settled: bool,
-        why: String,
+    Retrying {
+        failed_at: Time,
+        interval: Span,
+        awaits_cluster_change: bool,
+        reason: String,
     },
 }
 
@@ -106,19 +106,28 @@ impl NodeUpgrade {
     pub(super) fn resume_at_step(node: NodeId, step_index: usize, started_at: Time) -> NodeUpgrade {
         let machine = Machine::Here(node);
         let (successor, alone, gone, doing, phase, result) = (None, false, false, StepState::Begin, None, None);
-        NodeUpgrade { node, machine, successor, alone, gone, began: started_at, at: step_index, doing, phase, result }
+        NodeUpgrade {
+            node,
+            instance: machine,
+            replacement: successor,
+            holds_quorum_guard: alone,
+            is_instance_deleted: gone,
+            start_time: started_at,
+            current_step: step_index,
+            step_state: doing,
+            phase,
+            result,
+        }
     }
-    /// Returns when this node's upgrade started.
     pub(super) fn started_at(&self) -> Time {
-        self.began
+        self.start_time
     }
-    /// Returns the index of the current step.
     pub(super) fn step_index(&self) -> usize {
-        self.at
+        self.current_step
     }
     /// Whether this node has passed [`Step::QuorumGuard`].
     pub(super) fn passed_etcd_quorum_check(&self) -> bool {
-        self.alone
+        self.holds_quorum_guard
     }
     /// Returns the original node, even if it has since been replaced.
     pub(super) fn original_node(&self) -> NodeId {
@@ -126,13 +135,12 @@ impl NodeUpgrade {
     }
     /// Returns the original node and its replacement, if one has been launched. May contain duplicates.
     pub(super) fn original_and_replacement(&self, turn: &Turn<'_, '_>) -> impl Iterator<Item = NodeId> {
-        let own = [Some(self.machine), self.successor].into_iter().flatten();
+        let own = [Some(self.instance), self.replacement].into_iter().flatten();
         let own: Vec<NodeId> = own.filter_map(|machine| machine.node(turn.seen)).collect();
         std::iter::once(self.node).chain(own)
     }
-    /// Whether this node has a surge replacement.
     pub(super) fn has_surge_node(&self) -> bool {
-        self.successor.is_some()
+        self.replacement.is_some()
     }
     /// Returns the result once the node's upgrade has finished.
     pub(super) fn result(&self) -> Option<&Result<(), NodeUpgradeFailure>> {
@@ -147,10 +155,10 @@ impl NodeUpgrade {
         turn: &mut Turn<'_, '_>,
     ) {
         while self.result.is_none() {
-            if ctx.held_at.is_some_and(|at| self.at > at) {
+            if ctx.lockstep_step_index.is_some_and(|at| self.current_step > at) {
                 return;
             }
-            let Some(step) = steps.get(self.at) else {
+            let Some(step) = steps.get(self.current_step) else {
                 self.finish(Ok(()), turn);
                 return;
             };
@@ -160,7 +168,7 @@ impl NodeUpgrade {
             }
             match self.advance_current_step(step, ctx, turn) {
                 None => return,
-                Some(Ok(())) => (self.at, self.doing) = (self.at + 1, StepState::Begin),
+                Some(Ok(())) => (self.current_step, self.step_state) = (self.current_step + 1, StepState::Begin),
                 Some(Err((failure, settled))) => self.handle_step_failure(failure, settled, ctx, turn),
             }
         }
@@ -175,58 +183,62 @@ impl NodeUpgrade {
         turn: &mut Turn<'_, '_>,
     ) -> Option<Result<(), (NodeUpgradeFailure, bool)>> {
         let now = turn.now();
-        if let StepState::Begin = self.doing {
-            if self.at == 0 && self.remaining_node_upgrade_time(ctx, now) == Some(Span::ZERO) {
+        if let StepState::Begin = self.step_state {
+            if self.current_step == 0 && self.remaining_node_upgrade_time(ctx, now) == Some(Span::ZERO) {
                 let text =
                     format!("node {} timed out waiting for its upgrade to start", turn.seen.instance(self.node).label);
-                return Some(Err((NodeUpgradeFailure { class: Class::Gate, text }, false)));
+                return Some(Err((NodeUpgradeFailure { error_class: Class::Gate, message: text }, false)));
             }
-            self.doing = match self.begin_step(step, ctx, turn) {
+            self.step_state = match self.begin_step(step, ctx, turn) {
                 Some(doing) => doing,
                 None => return Some(Ok(())),
             };
         }
         let node = self.node;
-        match &mut self.doing {
+        match &mut self.step_state {
             StepState::Begin => None,
-            StepState::Asked(order) => match turn.answer(*order)? {
+            StepState::AwaitingResponse(order) => match turn.answer(*order)? {
                 // A request for a node that no longer exists counts as a success.
                 Ok(()) | Err(ApiError::NotFound) => Some(Ok(())),
                 Err(error) => {
                     let text = format!("request for node {} failed: {}", turn.seen.instance(node).label, error.name());
                     let class = if let Step::RemoveMember = step { Class::Quorum } else { Class::Api };
-                    Some(Err((NodeUpgradeFailure { class, text }, false)))
+                    Some(Err((NodeUpgradeFailure { error_class: class, message: text }, false)))
                 }
             },
             StepState::Drain(run) => {
                 let Step::Drain(plan) = step else { return Some(Ok(())) };
                 let result = run.advance_to_result(node, *plan, turn)?;
-                Some(result.map_err(|why| (NodeUpgradeFailure { class: Class::Drain, text: why.text }, why.settled)))
+                Some(result.map_err(|why| {
+                    (NodeUpgradeFailure { error_class: Class::Drain, message: why.message }, why.retry_is_futile)
+                }))
             }
-            StepState::Swap(run) => {
+            StepState::UpgradingStaticPods(run) => {
                 let Step::Swap(plan) = step else { return Some(Ok(())) };
                 let result = run.advance_to_result(plan, turn)?;
-                Some(result.map_err(|text| (NodeUpgradeFailure { class: Class::Swap, text }, false)))
+                Some(result.map_err(|text| (NodeUpgradeFailure { error_class: Class::Swap, message: text }, false)))
             }
-            StepState::Gate(run) => {
+            StepState::HealthCheck(run) => {
                 let mut run = *run;
                 let (Step::Gate(gate) | Step::Surge { until: gate, .. }) = step else { return Some(Ok(())) };
                 let result = run.evaluate_if_due(gate, self.health_check_scope(step, ctx), turn);
-                self.doing = StepState::Gate(run);
+                self.step_state = StepState::HealthCheck(run);
                 self.report_health_check_phase(step, gate, turn);
-                result.map(|result| result.map_err(|text| (NodeUpgradeFailure { class: gate.class, text }, false)))
+                result.map(|result| {
+                    result.map_err(|text| (NodeUpgradeFailure { error_class: gate.class, message: text }, false))
+                })
             }
-            StepState::Until(until) => (now >= *until).then_some(Ok(())),
-            StepState::Alone => {
-                self.alone = !ctx.taken;
-                self.alone.then_some(Ok(()))
+            StepState::WaitingUntil(until) => (now >= *until).then_some(Ok(())),
+            StepState::WaitingAtQuorumGuard => {
+                self.holds_quorum_guard = !ctx.is_quorum_guard_held;
+                self.holds_quorum_guard.then_some(Ok(()))
             }
-            StepState::Held(_) => None,
-            StepState::Again { since, every, .. } => {
+            StepState::HeldAfterFailure(_) => None,
+            StepState::Retrying { failed_at: since, interval: every, .. } => {
                 // Do not retry while the API server is unreachable.
                 let due = now > *since && Poll { phase: *since, period: *every }.ticks_at(now) && turn.seen.api.is_ok();
                 if due {
-                    self.doing = StepState::Begin;
+                    self.step_state = StepState::Begin;
                     return self.advance_current_step(step, ctx, turn);
                 }
                 None
@@ -242,24 +254,24 @@ impl NodeUpgrade {
         turn: &mut Turn<'_, '_>,
     ) -> Option<StepState> {
         let now = turn.now();
-        let current = self.machine.node(turn.seen).unwrap_or(self.node);
+        let current = self.instance.node(turn.seen).unwrap_or(self.node);
         match step {
             Step::Surge { most, until } => {
-                if self.successor.is_none() && ctx.surging >= most.of(ctx.size) {
+                if self.replacement.is_none() && ctx.surge_replacement_count >= most.of(ctx.group_size) {
                     return None;
                 }
                 self.enter_phase(Some(StepPhase::SurgeWait), turn);
                 self.launch_replacement(ctx, turn);
-                Some(StepState::Gate(HealthCheckInProgress::begin(until, now)))
+                Some(StepState::HealthCheck(HealthCheckInProgress::begin(until, now)))
             }
             Step::Taint => Some(self.send_in_phase(StepPhase::Premarked, Command::TaintForUpdate(current), turn)),
-            Step::Untaint => Some(StepState::Asked(turn.give(Command::UntaintForUpdate(current)))),
+            Step::Untaint => Some(StepState::AwaitingResponse(turn.give(Command::UntaintForUpdate(current)))),
             Step::Cordon => Some(self.send_in_phase(StepPhase::Cordoned, Command::Cordon(current), turn)),
-            Step::Uncordon => Some(StepState::Asked(turn.give(Command::Uncordon(current)))),
+            Step::Uncordon => Some(StepState::AwaitingResponse(turn.give(Command::Uncordon(current)))),
             Step::Exclude => {
                 Some(self.send_in_phase(StepPhase::Detaching, Command::ExcludeFromBalancers(current), turn))
             }
-            Step::Include => Some(StepState::Asked(turn.give(Command::IncludeInBalancers(current)))),
+            Step::Include => Some(StepState::AwaitingResponse(turn.give(Command::IncludeInBalancers(current)))),
             Step::Deregister => {
                 self.deregister_from_load_balancer(current, turn);
                 None
@@ -270,7 +282,7 @@ impl NodeUpgrade {
                 }
                 None
             }
-            Step::QuorumGuard => turn.seen.instance(current).master.map(|_| StepState::Alone),
+            Step::QuorumGuard => turn.seen.instance(current).master.map(|_| StepState::WaitingAtQuorumGuard),
             Step::RemoveMember => self.remove_etcd_member(current, turn),
             Step::Snapshot => Some(self.send_in_phase(StepPhase::Premarked, Command::Snapshot, turn)),
             Step::Restore => Some(self.send_in_phase(StepPhase::Transition, Command::Restore, turn)),
@@ -278,20 +290,20 @@ impl NodeUpgrade {
                 turn.seen.node(current)?;
                 self.enter_phase(Some(StepPhase::Draining), turn);
                 let plan = self.cap_drain_timeout(*plan, ctx, now);
-                Some(StepState::Drain(DrainInProgress::begin(current, plan, ctx.honors)))
+                Some(StepState::Drain(DrainInProgress::begin(current, plan, ctx.honored_annotations)))
             }
             Step::Wait(phase, span) => {
                 self.enter_phase(Some(*phase), turn);
-                Some(StepState::Until(now + *span))
+                Some(StepState::WaitingUntil(now + *span))
             }
             Step::Delay(phase, least, most) => {
                 self.enter_phase(Some(*phase), turn);
-                Some(StepState::Until(now + self.sample_delay(*least, *most, turn)))
+                Some(StepState::WaitingUntil(now + self.sample_delay(*least, *most, turn)))
             }
             Step::Swap(plan) => {
                 let master = turn.seen.instance(current).master?;
                 self.enter_phase(Some(StepPhase::Transition), turn);
-                Some(StepState::Swap(StaticPodUpgrade::begin(plan, master, turn)))
+                Some(StepState::UpgradingStaticPods(StaticPodUpgrade::begin(plan, master, turn)))
             }
             Step::Transition(how) => {
                 self.begin_node_replace_or_restart(*how, current, ctx, turn);
@@ -300,69 +312,78 @@ impl NodeUpgrade {
             Step::Gate(gate) => {
                 self.report_health_check_phase(step, gate, turn);
                 let deadline = gate.deadline.into_iter().chain(self.remaining_node_upgrade_time(ctx, now)).min();
-                Some(StepState::Gate(HealthCheckInProgress::begin(&Gate { deadline, ..gate.clone() }, now)))
+                Some(StepState::HealthCheck(HealthCheckInProgress::begin(&Gate { deadline, ..gate.clone() }, now)))
             }
         }
     }
 
     /// Removes a node's etcd member or, if it is the leader, first asks for the leadership to be moved.
-    fn remove_etcd_member(&mut self, current: NodeId, turn: &mut Turn<'_, '_>) -> Option<StepState> {
-        let master = turn.seen.instance(current).master?;
+    fn remove_etcd_member(&mut self, node: NodeId, turn: &mut Turn<'_, '_>) -> Option<StepState> {
+        let master = turn.seen.instance(node).master?;
         turn.seen.members.standing(master)?;
         self.enter_phase(Some(StepPhase::Detaching), turn);
         if turn.seen.members.leader == Some(master) {
             turn.give(Command::MoveLeader { from: master, to: pick_next_etcd_leader(master, turn) });
-            let (since, every) = (turn.now(), LEADER_TRANSFER_POLL);
-            return Some(StepState::Again { since, every, settled: false, why: String::new() });
+            let (since, every) = (turn.now(), ETCD_LEADER_TRANSFER_POLL_INTERVAL);
+            return Some(StepState::Retrying {
+                failed_at: since,
+                interval: every,
+                awaits_cluster_change: false,
+                reason: String::new(),
+            });
         }
-        Some(StepState::Asked(turn.give(Command::RemoveMember(master))))
+        Some(StepState::AwaitingResponse(turn.give(Command::RemoveMember(master))))
     }
 
     /// Caps the drain's timeout at the time left in the time limit of the node's whole upgrade.
-    fn cap_drain_timeout(&self, plan: Drain, ctx: &GroupUpgradeContext<'_>, now: Time) -> Drain {
+    fn cap_drain_timeout(&self, drain_config: Drain, ctx: &GroupUpgradeContext<'_>, now: Time) -> Drain {
         let used = ctx.shared_timeout_since.map_or(Span::ZERO, |since| now.since(since));
-        let timeout = plan
+        let timeout = drain_config
             .how
             .timeout
             .map(|timeout| timeout.saturating_sub(used))
             .into_iter()
             .chain(self.remaining_node_upgrade_time(ctx, now))
             .min();
-        Drain { how: DrainSettings { timeout, ..plan.how }, ..plan }
+        Drain { how: DrainSettings { timeout, ..drain_config.how }, ..drain_config }
     }
 
     /// Samples a duration between `min` and `max`, independently for each node and step.
     fn sample_delay(&self, min: Span, max: Span, turn: &Turn<'_, '_>) -> Span {
         let name = Name::new("delay").with(Name::new(&turn.seen.instance(self.node).label));
-        let mut draw = turn.seen.draw(Purpose::Operator, name, self.at as u64);
+        let mut draw = turn.seen.draw(Purpose::Operator, name, self.current_step as u64);
         min + draw.span_below(max.saturating_sub(min))
     }
 
     fn send_in_phase(&mut self, phase: StepPhase, command: Command, turn: &mut Turn<'_, '_>) -> StepState {
         self.enter_phase(Some(phase), turn);
-        StepState::Asked(turn.give(command))
+        StepState::AwaitingResponse(turn.give(command))
     }
 
     /// Launches this node's replacement, or reuses a leftover surge node. Does nothing if the node already has a
     /// replacement.
     fn launch_replacement(&mut self, ctx: &mut GroupUpgradeContext<'_>, turn: &mut Turn<'_, '_>) {
-        if let (None, Some(node)) = (self.successor, ctx.left_over.pop()) {
-            self.successor = Some(Machine::Here(node));
+        if let (None, Some(node)) = (self.replacement, ctx.leftover_surge_nodes.pop()) {
+            self.replacement = Some(Machine::Here(node));
         }
-        if self.successor.is_some() {
+        if self.replacement.is_some() {
             return;
         }
-        let slot =
-            free_slot_in_same_zone(ctx.group, turn.seen.group_position_in_zone_of(self.node), ctx.claimed, turn.seen);
+        let slot = free_slot_in_same_zone(
+            ctx.group,
+            turn.seen.group_slot_in_same_zone(self.node),
+            ctx.claimed_slots,
+            turn.seen,
+        );
         let (place, order) = match ctx.group {
             Group::Workers(pool) => {
-                ctx.claimed.push(slot);
+                ctx.claimed_slots.push(slot);
                 (Place::in_pool(pool, slot), Command::Grow { pool, slot })
             }
             Group::Masters => (Place::of_new_master(slot), Command::GrowMasters { slot }),
             Group::AllWorkers | Group::Everything => return,
         };
-        self.successor = Some(Machine::Coming(place, launched_instance_count(turn.seen)));
+        self.replacement = Some(Machine::Coming(place, launched_instance_count(turn.seen)));
         turn.give(order);
     }
 
@@ -381,64 +402,64 @@ impl NodeUpgrade {
 
     fn begin_node_replace_or_restart(
         &mut self,
-        how: Transition,
+        transition: Transition,
         node: NodeId,
         ctx: &mut GroupUpgradeContext<'_>,
         turn: &mut Turn<'_, '_>,
     ) {
-        if how == Transition::Replace && self.successor.is_none() && has_left_etcd(node, turn.seen) {
+        if transition == Transition::Replace && self.replacement.is_none() && has_left_etcd(node, turn.seen) {
             // An interrupted run already launched the replacement.
-            self.successor = ctx.left_over.pop().map(Machine::Here);
+            self.replacement = ctx.leftover_surge_nodes.pop().map(Machine::Here);
         }
         let (now, seen) = (turn.now(), turn.seen);
         let machine = seen.instance(node);
         let version = seen.target(machine.pool);
         let coming = Machine::Coming(Place::of(machine), launched_instance_count(seen));
         self.enter_phase(Some(StepPhase::Transition), turn);
-        match how {
+        match transition {
             Transition::Terminate => {
                 turn.give(Command::Terminate(node));
-                self.machine = coming;
+                self.instance = coming;
             }
-            Transition::Replace => match self.successor {
+            Transition::Replace => match self.replacement {
                 Some(successor) => {
                     turn.give(Command::Retire(node));
-                    self.machine = successor;
+                    self.instance = successor;
                 }
                 None => {
                     turn.give(Command::Terminate(node));
-                    self.machine = coming;
+                    self.instance = coming;
                 }
             },
             Transition::Retire => {
                 turn.give(Command::Retire(node));
-                self.gone = true;
+                self.is_instance_deleted = true;
             }
             Transition::Reimage => {
                 turn.give(Command::Reimage(node));
-                self.machine = Machine::Restarted(node, now);
+                self.instance = Machine::Restarted(node, now);
             }
             Transition::Upgrade => {
                 turn.give(Command::Install { node, version });
                 turn.give(Command::Reboot(node));
-                self.machine = Machine::Restarted(node, now);
+                self.instance = Machine::Restarted(node, now);
             }
             Transition::Reboot => {
                 turn.give(Command::Reboot(node));
-                self.machine = Machine::Restarted(node, now);
+                self.instance = Machine::Restarted(node, now);
             }
             Transition::Kubelet if machine.version != version => {
                 turn.give(Command::Install { node, version });
                 restart_node_processes(node, &[NodeProcess::Kubelet, NodeProcess::Proxy], turn);
-                self.machine = Machine::Restarted(node, now);
+                self.instance = Machine::Restarted(node, now);
             }
             Transition::Kubelet => {}
         }
     }
 
     fn health_check_scope<'c>(&self, step: &Step, ctx: &'c GroupUpgradeContext<'_>) -> HealthCheckScope<'c> {
-        let machine = if let Step::Surge { .. } = step { self.successor } else { Some(self.machine) };
-        HealthCheckScope { group: ctx.group, machine, extras: ctx.extras }
+        let machine = if let Step::Surge { .. } = step { self.replacement } else { Some(self.instance) };
+        HealthCheckScope { group: ctx.group, instance: machine, surge_nodes: ctx.surge_nodes }
     }
 
     /// Reports the phase for a health check, which follows the instance's boot progress if the check waits for the node
@@ -448,7 +469,7 @@ impl NodeUpgrade {
             return;
         }
         let waits = check.conditions.contains(&super::condition::Condition::NodeReady);
-        let standing = if waits { self.machine.standing(turn.seen) } else { Standing::Ready };
+        let standing = if waits { self.instance.standing(turn.seen) } else { Standing::Ready };
         self.enter_phase(Some(standing.phase()), turn);
     }
 
@@ -459,30 +480,35 @@ impl NodeUpgrade {
         ctx: &GroupUpgradeContext<'_>,
         turn: &mut Turn<'_, '_>,
     ) {
-        match ctx.on_error.of(failure.class) {
+        match ctx.on_error.of(failure.error_class) {
             Action::Retry(every) => {
-                if failure.class != Class::Api {
+                if failure.error_class != Class::Api {
                     // The retry gets a fresh time limit.
-                    self.began = turn.now() + every;
+                    self.start_time = turn.now() + every;
                 }
-                let late = self.successor.filter(|_| failure.class == Class::Provision);
+                let late = self.replacement.filter(|_| failure.error_class == Class::Provision);
                 if let Some(successor) = late {
-                    self.successor = None;
+                    self.replacement = None;
                     successor.node(turn.seen).into_iter().for_each(|node| {
                         turn.give(Command::Retire(node));
                     });
                 }
-                turn.remark(format!("will retry: {}", failure.text));
-                self.doing = StepState::Again { since: turn.now(), every, settled: retry_is_futile, why: failure.text };
+                turn.remark(format!("will retry: {}", failure.message));
+                self.step_state = StepState::Retrying {
+                    failed_at: turn.now(),
+                    interval: every,
+                    awaits_cluster_change: retry_is_futile,
+                    reason: failure.message,
+                };
             }
             Action::Hold => {
-                turn.remark(failure.text.clone());
+                turn.remark(failure.message.clone());
                 self.enter_phase(None, turn);
-                self.doing = StepState::Held(failure.text);
+                self.step_state = StepState::HeldAfterFailure(failure.message);
             }
             Action::Ignore => {
-                turn.remark(format!("ignoring error: {}", failure.text));
-                (self.at, self.doing) = (self.at + 1, StepState::Begin);
+                turn.remark(format!("ignoring error: {}", failure.message));
+                (self.current_step, self.step_state) = (self.current_step + 1, StepState::Begin);
             }
             Action::RollBack => {
                 self.abandon_upgrade(ctx.group, turn);
@@ -503,7 +529,7 @@ impl NodeUpgrade {
     /// launch is canceled.
     pub(super) fn abandon_upgrade(&mut self, group: Group, turn: &mut Turn<'_, '_>) {
         self.enter_phase(None, turn);
-        let Some(successor) = self.successor.filter(|_| group == Group::Masters) else { return };
+        let Some(successor) = self.replacement.filter(|_| group == Group::Masters) else { return };
         let Some(node) = successor.node(turn.seen) else {
             if let Some(place) = successor.place() {
                 turn.give(Command::ForgoMaster { slot: place.slot() });
@@ -519,20 +545,20 @@ impl NodeUpgrade {
 
     /// Returns how much of the time limit for the node's whole upgrade is left, if the upgrade plan sets one.
     fn remaining_node_upgrade_time(&self, ctx: &GroupUpgradeContext<'_>, now: Time) -> Option<Span> {
-        ctx.stage.limit.map(|limit| limit.span.saturating_sub(now.since(self.began)))
+        ctx.stage.limit.map(|limit| limit.span.saturating_sub(now.since(self.start_time)))
     }
 
     /// Whether something else has deleted the instance and this has not been reported yet.
     fn is_instance_lost(&self, turn: &Turn<'_, '_>) -> bool {
-        let own = match self.machine {
+        let own = match self.instance {
             Machine::Here(node) | Machine::Restarted(node, _) => Some(node),
             Machine::Coming(..) => None,
         };
-        !self.gone && own.is_some_and(|node| !turn.seen.instance(node).running)
+        !self.is_instance_deleted && own.is_some_and(|node| !turn.seen.instance(node).running)
     }
 
     fn on_instance_lost(&mut self, ctx: &GroupUpgradeContext<'_>, turn: &mut Turn<'_, '_>) {
-        self.gone = true;
+        self.is_instance_deleted = true;
         let text = format!(
             "instance {} was deleted by something other than the upgrade tool",
             turn.seen.instance(self.node).label
@@ -541,7 +567,12 @@ impl NodeUpgrade {
             turn.remark(text);
             self.finish(Ok(()), turn);
         } else {
-            self.handle_step_failure(NodeUpgradeFailure { class: Class::Provision, text }, true, ctx, turn);
+            self.handle_step_failure(
+                NodeUpgradeFailure { error_class: Class::Provision, message: text },
+                true,
+                ctx,
+                turn,
+            );
         }
     }
 
@@ -561,7 +592,7 @@ impl NodeUpgrade {
 
 /// Polling interval while waiting for an etcd leadership transfer. Estimate: the real controller reconciles
 /// immediately.
-const LEADER_TRANSFER_POLL: Span = Span::secs(1);
+const ETCD_LEADER_TRANSFER_POLL_INTERVAL: Span = Span::secs(1);
 
 /// Picks the next etcd leader: the newest control-plane node at the target version (the old version during a rollback)
 /// whose member is a healthy voter. Source: cluster-api controlplane/kubeadm, `selectMemberForEtcdLeadership`.

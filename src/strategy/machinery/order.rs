@@ -1,7 +1,7 @@
 //! The order in which nodes are upgraded, and the polling schedules of per-node agents.
 
 use super::plan::{Order, Pace, Stage};
-use crate::base::{ColdSort, Name, Time};
+use crate::base::{DynSort, Name, Time};
 use crate::strategy::actor::Poll;
 use crate::strategy::turn::Turn;
 use crate::world::ids::NodeId;
@@ -22,12 +22,12 @@ pub(super) fn sort_for_upgrade(nodes: &mut [NodeId], order: Order, cluster_view:
     match order {
         Order::List | Order::EmptyFirst => {}
         Order::Reverse => nodes.reverse(),
-        Order::Random => nodes.cold_sort_by_key(|node| {
+        Order::Random => nodes.dyn_sort_by_key(|node| {
             cluster_view.draw(Purpose::Operator, Name::new("order").with(label(node)), 0).bits()
         }),
-        Order::Hash => nodes.cold_sort_by_key(|node| label(node).0),
+        Order::Hash => nodes.dyn_sort_by_key(|node| label(node).0),
         Order::Zones => {
-            nodes.cold_sort_by_key(|node| (cluster_view.instance(*node).zone, *node));
+            nodes.dyn_sort_by_key(|node| (cluster_view.instance(*node).zone, *node));
         }
     }
 }

@@ -126,9 +126,9 @@ pub fn swap_as_one() -> Swap {
 pub fn managed_control_plane() -> Stage {
     let steps = vec![
         Step::Deregister,
-        Step::Wait(StepPhase::Detaching, MANAGED_DEREGISTRATION),
+        Step::Wait(StepPhase::Detaching, MANAGED_LB_DEREGISTRATION_DELAY),
         Step::Transition(Transition::Terminate),
-        Step::Gate(Gate::of(vec![Condition::NodeReady, Condition::ControlPlane], MANAGED_POLL_INTERVAL)),
+        Step::Gate(Gate::of(vec![Condition::NodeReady, Condition::ControlPlane], MANAGED_CONTROL_PLANE_POLL_INTERVAL)),
     ];
     Stage { order: Order::Random, ..Stage::of("control plane", Groups::Masters, steps) }
 }
@@ -137,30 +137,33 @@ pub fn managed_control_plane() -> Stage {
 /// that is not healthy within `deadline` is removed, and those already replaced are rolled back the same way.
 pub fn reverting_control_plane(deadline: Span) -> Stage {
     let steps = master_behind_its_successor(Some(deadline));
-    let on_error =
-        OnError { gate: Action::RollBack, provision: Action::RollBack, ..OnError::retries(MANAGED_POLL_INTERVAL) };
+    let on_error = OnError {
+        gate: Action::RollBack,
+        provision: Action::RollBack,
+        ..OnError::retries(MANAGED_CONTROL_PLANE_POLL_INTERVAL)
+    };
     Stage { order: Order::Random, on_error, ..Stage::of("control plane", Groups::Masters, steps) }
 }
 
 /// Returns the steps that launch a new control-plane node, wait until it serves, and then remove the old one from the
 /// load balancer and etcd and terminate it.
 pub fn master_behind_its_successor(deadline: Option<Span>) -> Vec<Step> {
-    let serves = Gate::of(vec![Condition::NodeReady, Condition::ControlPlane], MANAGED_POLL_INTERVAL);
+    let serves = Gate::of(vec![Condition::NodeReady, Condition::ControlPlane], MANAGED_CONTROL_PLANE_POLL_INTERVAL);
     vec![
         Step::Surge { most: Amount::count(1), until: Gate { deadline, ..serves } },
         Step::MoveLeader,
         Step::Deregister,
-        Step::Wait(StepPhase::Detaching, MANAGED_DEREGISTRATION),
-        Step::Gate(Gate::of(vec![Condition::MemberRemovable], MANAGED_POLL_INTERVAL)),
+        Step::Wait(StepPhase::Detaching, MANAGED_LB_DEREGISTRATION_DELAY),
+        Step::Gate(Gate::of(vec![Condition::MemberRemovable], MANAGED_CONTROL_PLANE_POLL_INTERVAL)),
         Step::RemoveMember,
         Step::Transition(Transition::Replace),
     ]
 }
 
 /// Time for a managed load balancer to deregister a replica. Estimate: longer than a typical deregistration.
-const MANAGED_DEREGISTRATION: Span = Span::secs(30);
+const MANAGED_LB_DEREGISTRATION_DELAY: Span = Span::secs(30);
 /// Polling interval of health checks on a managed control plane. Estimate.
-const MANAGED_POLL_INTERVAL: Span = Span::secs(10);
+const MANAGED_CONTROL_PLANE_POLL_INTERVAL: Span = Span::secs(10);
 
 /// Returns a step that launches a node's replacement first, for at most `surge` nodes at a time. Further nodes proceed
 /// without one.

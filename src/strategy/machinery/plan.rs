@@ -119,8 +119,8 @@ pub enum Admits {
 pub struct Limit {
     /// Length of the time limit.
     pub span: Span,
-    /// Whether the clock for a group's first nodes starts with the plan, so that waiting for earlier stages counts
-    /// against the limit.
+    /// Whether the time limit for a group's first nodes runs from the start of the plan, so that waiting for earlier
+    /// stages counts against it.
     pub waited: bool,
 }
 
@@ -282,9 +282,9 @@ pub enum Pace {
     /// A node disruption budget (Karpenter), which may be zero. Nodes of the group that are not Ready also count
     /// against it.
     Budget {
-        /// The limit on disrupted nodes that always applies.
+        /// The node disruption budget that applies at all times.
         most: Amount,
-        /// An additional limit that applies while the window is open.
+        /// An additional node disruption budget that applies only during the given time window.
         during: Option<(Window, Amount)>,
     },
     /// Up to `surge` plus `unavailable` nodes at a time, like a Deployment's `maxSurge` and `maxUnavailable`.

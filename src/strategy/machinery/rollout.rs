@@ -17,7 +17,6 @@ use crate::world::spec::{Keeper, RolloutKind};
 /// Delay before a failed restart request is retried, as if the operator reran the command. Estimate.
 const RETRY_DELAY: Span = Span::secs(5);
 
-/// A workload rollout in progress.
 #[derive(Clone, Debug)]
 pub(super) struct RolloutInProgress {
     app: AppId,
@@ -27,9 +26,9 @@ pub(super) struct RolloutInProgress {
 
 #[derive(Clone, Copy, Debug)]
 enum RolloutState {
-    Before(Time),
-    Asked(u32),
-    Waits { since: Time },
+    SendRestartAt(Time),
+    AwaitingResponse(u32),
+    AwaitingCompletion { since: Time },
 }
 
 impl RolloutInProgress {
@@ -41,35 +40,37 @@ impl RolloutInProgress {
         if known.keeper != Keeper::Controller {
             return Err(format!("cannot roll out `{}`: its pods have no controller or belong to a Job", rollout.app));
         }
-        Ok(RolloutInProgress { app, deadline: rollout.deadline, state: RolloutState::Before(cluster_view.now) })
+        Ok(RolloutInProgress { app, deadline: rollout.deadline, state: RolloutState::SendRestartAt(cluster_view.now) })
     }
 
     /// Advances the rollout as far as possible. Returns the result once it has finished.
     pub(super) fn advance_to_result(&mut self, turn: &mut Turn<'_, '_>) -> Option<Result<(), String>> {
         let now = turn.now();
         match self.state {
-            RolloutState::Before(at) if now < at => None,
-            RolloutState::Before(_) => {
-                self.state = RolloutState::Asked(turn.give(Command::RestartRollout(self.app)));
+            RolloutState::SendRestartAt(at) if now < at => None,
+            RolloutState::SendRestartAt(_) => {
+                self.state = RolloutState::AwaitingResponse(turn.give(Command::RestartRollout(self.app)));
                 None
             }
-            RolloutState::Asked(order) => {
+            RolloutState::AwaitingResponse(order) => {
                 match turn.answer(order)? {
-                    Ok(()) => self.state = RolloutState::Waits { since: now },
-                    Err(_) => self.state = RolloutState::Before(now + RETRY_DELAY),
+                    Ok(()) => self.state = RolloutState::AwaitingCompletion { since: now },
+                    Err(_) => self.state = RolloutState::SendRestartAt(now + RETRY_DELAY),
                 }
                 None
             }
-            RolloutState::Waits { since } => {
+            RolloutState::AwaitingCompletion { since } => {
                 let name = &turn.seen.spec.apps[self.app].name;
                 let why = rollout_status(self.app, turn.seen)?;
                 match why {
                     RolloutStatus::Complete => Some(Ok(())),
-                    RolloutStatus::Stalls => Some(Err(format!("the rollout of {name} exceeded its progress deadline"))),
-                    RolloutStatus::Waits(why) if self.deadline.is_some_and(|deadline| now >= since + deadline) => {
+                    RolloutStatus::ProgressDeadlineExceeded => {
+                        Some(Err(format!("the rollout of {name} exceeded its progress deadline")))
+                    }
+                    RolloutStatus::InProgress(why) if self.deadline.is_some_and(|deadline| now >= since + deadline) => {
                         Some(Err(format!("the rollout of {name} timed out: {}", why.describe(name))))
                     }
-                    RolloutStatus::Waits(_) => None,
+                    RolloutStatus::InProgress(_) => None,
                 }
             }
         }
@@ -78,13 +79,13 @@ impl RolloutInProgress {
     /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
         match self.state {
-            RolloutState::Before(at) => turn.until(at),
-            RolloutState::Asked(_) => {}
-            RolloutState::Waits { since } => {
+            RolloutState::SendRestartAt(at) => turn.until(at),
+            RolloutState::AwaitingResponse(_) => {}
+            RolloutState::AwaitingCompletion { since } => {
                 let poll = Poll { phase: since, period: WATCHES };
                 turn.poll(poll, Sight::Anything);
                 turn.until(self.deadline.map_or(Time::NEVER, |deadline| poll.from(since + deadline)));
-                if let Some(RolloutStatus::Waits(why)) = rollout_status(self.app, turn.seen) {
+                if let Some(RolloutStatus::InProgress(why)) = rollout_status(self.app, turn.seen) {
                     turn.blocked(NotYet::Gate(why.describe(&turn.seen.spec.apps[self.app].name)));
                 }
             }
@@ -95,27 +96,27 @@ impl RolloutInProgress {
 pub(in crate::strategy) enum RolloutStatus {
     Complete,
     /// The Deployment's Progressing condition is False.
-    Stalls,
-    Waits(RolloutWait),
+    ProgressDeadlineExceeded,
+    InProgress(RolloutWait),
 }
 
 /// What an unfinished rollout is waiting for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::strategy) enum RolloutWait {
-    Updating { updated: u32, wanted: u32 },
+    Updating { updated: u32, desired: u32 },
     OldPods(u32),
-    Starting { available: u32, wanted: u32 },
+    Starting { available: u32, desired: u32 },
 }
 
 impl RolloutWait {
-    /// Describes the wait of the workload called `name`.
+    /// Describes what the rollout of the workload `name` is waiting for.
     pub(in crate::strategy) fn describe(self, name: &str) -> String {
         match self {
-            RolloutWait::Updating { updated, wanted } => {
+            RolloutWait::Updating { updated, desired: wanted } => {
                 format!("rollout of {name}: {updated} of {wanted} pods are updated")
             }
             RolloutWait::OldPods(old) => format!("rollout of {name}: {old} old pod(s) still running"),
-            RolloutWait::Starting { available, wanted } => {
+            RolloutWait::Starting { available, desired: wanted } => {
                 format!("rollout of {name}: {available} of {wanted} updated pods are available")
             }
         }
@@ -131,26 +132,32 @@ pub(in crate::strategy) struct RolloutCounts {
     /// The pods that have been Ready for `minReadySeconds`.
     pub(in crate::strategy) available: u32,
     updated_available: u32,
-    /// When the next Ready pod becomes available, which no cluster change announces.
-    pub(in crate::strategy) next_available: Time,
+    /// When the next Ready pod reaches `minReadySeconds`. This needs a timer, because no watch event signals it.
+    pub(in crate::strategy) next_available_at: Time,
 }
 
 impl RolloutCounts {
-    pub(in crate::strategy) fn count_pods_of(app: AppId, seen: &Reported<'_>) -> RolloutCounts {
-        let (store, next_available) = (seen.store(), Time::NEVER);
-        let mut counts =
-            RolloutCounts { updated: 0, old: 0, ready: 0, available: 0, updated_available: 0, next_available };
+    pub(in crate::strategy) fn count_pods_of(app: AppId, cluster_view: &Reported<'_>) -> RolloutCounts {
+        let (store, next_available) = (cluster_view.store(), Time::NEVER);
+        let mut counts = RolloutCounts {
+            updated: 0,
+            old: 0,
+            ready: 0,
+            available: 0,
+            updated_available: 0,
+            next_available_at: next_available,
+        };
         for pod in store.pods_of(app).iter().map(|pod| store.pods().now(*pod)).filter(|pod| pod.is_live()) {
             let is_newest = store.sets().now(pod.set).template == store.deployments().now(app).template;
-            let since = pod.ready_since + seen.spec.apps[app].rollout.min_ready;
-            let is_available = pod.ready && since <= seen.now;
+            let since = pod.ready_since + cluster_view.spec.apps[app].rollout.min_ready;
+            let is_available = pod.ready && since <= cluster_view.now;
             counts.updated += u32::from(is_newest);
             counts.old += u32::from(!is_newest);
             counts.ready += u32::from(pod.ready);
             counts.available += u32::from(is_available);
             counts.updated_available += u32::from(is_newest && is_available);
             if pod.ready && !is_available {
-                counts.next_available = counts.next_available.min(since);
+                counts.next_available_at = counts.next_available_at.min(since);
             }
         }
         counts
@@ -170,10 +177,10 @@ pub(in crate::strategy) fn rollout_status(app: AppId, cluster_view: &Reported<'_
     let held = if workload.is_stateful() { workload.rollout.partition.min(object.replicas) } else { 0 };
     let wanted = cluster_view.pods_wanted(app) - held;
     Some(match () {
-        () if object.stalls => RolloutStatus::Stalls,
-        () if updated < wanted => RolloutStatus::Waits(RolloutWait::Updating { updated, wanted }),
-        () if old > held => RolloutStatus::Waits(RolloutWait::OldPods(old)),
-        () if available < wanted => RolloutStatus::Waits(RolloutWait::Starting { available, wanted }),
+        () if object.stalls => RolloutStatus::ProgressDeadlineExceeded,
+        () if updated < wanted => RolloutStatus::InProgress(RolloutWait::Updating { updated, desired: wanted }),
+        () if old > held => RolloutStatus::InProgress(RolloutWait::OldPods(old)),
+        () if available < wanted => RolloutStatus::InProgress(RolloutWait::Starting { available, desired: wanted }),
         () => RolloutStatus::Complete,
     })
 }

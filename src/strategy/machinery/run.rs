@@ -9,7 +9,7 @@ use super::group::GroupUpgrade;
 use super::plan::{Groups, Plan, Stage, Window};
 use super::rollout::RolloutInProgress;
 use super::select::leftover_surge_nodes;
-use crate::base::{ColdSort, Time};
+use crate::base::{DynSort, Time};
 use crate::strategy::actor::{Actor, NotYet, Orders, Wait};
 use crate::strategy::checks::annotations::HonoredAnnotations;
 use crate::strategy::start::waits_for;
@@ -22,18 +22,18 @@ use crate::world::messages::reported::Reported;
 #[derive(Clone, Debug)]
 pub struct Run {
     config: Arc<PlanRunConfig>,
-    numbers: OrderNumbers,
+    command_ids: OrderNumbers,
     /// Index of the upgrade plan's current stage.
     stage: usize,
     /// When the first node group in the upgrade plan's current stage may start.
-    delayed: Time,
+    first_group_start_at: Time,
     /// The node groups in the upgrade plan's current stage that have not started yet, in order.
-    ahead: Vec<Group>,
-    running: Vec<GroupUpgrade>,
+    pending_groups: Vec<Group>,
+    running_groups: Vec<GroupUpgrade>,
     /// Surge nodes from an interrupted run that no group has claimed yet.
-    left_over: Vec<NodeId>,
+    leftover_surge_nodes: Vec<NodeId>,
     /// When the first group's upgrade started.
-    began: Option<Time>,
+    started_at: Option<Time>,
     /// The workload rollout that the current stage is waiting for.
     rollout: Option<RolloutInProgress>,
     /// Error messages of the groups whose upgrade failed.
@@ -46,9 +46,9 @@ pub struct Run {
 #[derive(Clone, Debug)]
 struct PlanRunConfig {
     plan: Plan,
-    rules: ExtraDrainOptions,
+    drain_options: ExtraDrainOptions,
     /// Per-pool overrides of the plan's last stage.
-    pools: BTreeMap<PoolId, (Stage, ExtraDrainOptions)>,
+    pool_overrides: BTreeMap<PoolId, (Stage, ExtraDrainOptions)>,
 }
 
 impl PlanRunConfig {
@@ -57,24 +57,27 @@ impl PlanRunConfig {
     fn stage_and_drain_rules_for<'p>(&'p self, stage: &'p Stage, group: Group) -> (&'p Stage, ExtraDrainOptions) {
         let Group::Workers(pool) = group else { return (stage, ExtraDrainOptions::DEFAULT) };
         let is_last = self.plan.stages.last().is_some_and(|last| std::ptr::eq(last, stage));
-        self.pools.get(&pool).filter(|_| is_last).map_or((stage, self.rules), |(own, rules)| (own, *rules))
+        self.pool_overrides
+            .get(&pool)
+            .filter(|_| is_last)
+            .map_or((stage, self.drain_options), |(own, rules)| (own, *rules))
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum PlanState {
-    Before,
-    Staged,
-    Over,
+    NotStarted,
+    RunningStages,
+    Finished,
 }
 
 impl Actor for Run {
     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
-        let mut numbers = self.numbers;
+        let mut numbers = self.command_ids;
         let mut turn = Turn::new(seen, answers, orders, &mut numbers);
         self.advance_plan(&mut turn);
         let wait = turn.wait;
-        self.numbers = numbers;
+        self.command_ids = numbers;
         wait
     }
 
@@ -95,67 +98,74 @@ impl Run {
     /// Creates a run of `plan` that has not started yet.
     pub fn new(plan: Plan) -> Run {
         Run {
-            config: Arc::new(PlanRunConfig { plan, rules: ExtraDrainOptions::DEFAULT, pools: BTreeMap::new() }),
-            numbers: OrderNumbers::default(),
+            config: Arc::new(PlanRunConfig {
+                plan,
+                drain_options: ExtraDrainOptions::DEFAULT,
+                pool_overrides: BTreeMap::new(),
+            }),
+            command_ids: OrderNumbers::default(),
             stage: 0,
-            delayed: Time::ZERO,
-            ahead: Vec::new(),
-            running: Vec::new(),
-            left_over: Vec::new(),
-            began: None,
+            first_group_start_at: Time::ZERO,
+            pending_groups: Vec::new(),
+            running_groups: Vec::new(),
+            leftover_surge_nodes: Vec::new(),
+            started_at: None,
             rollout: None,
             errors: Vec::new(),
-            state: PlanState::Before,
+            state: PlanState::NotStarted,
         }
     }
 
     /// Makes the upgrade respect these annotations on worker nodes and their pods, such as Karpenter's `do-not-disrupt`
     /// or GKE Autopilot's `safe-to-evict`.
     pub(in crate::strategy) fn honoring_annotations(mut self, annotations: HonoredAnnotations) -> Run {
-        Arc::make_mut(&mut self.config).rules.honors = annotations;
+        Arc::make_mut(&mut self.config).drain_options.honored_annotations = annotations;
         self
     }
 
     /// Makes a drain step's timeout cover all nodes of a group together.
     pub(in crate::strategy) fn with_group_wide_drain_timeout(mut self) -> Run {
-        Arc::make_mut(&mut self.config).rules.shares_timeout = true;
+        Arc::make_mut(&mut self.config).drain_options.has_group_wide_timeout = true;
         self
     }
 
     /// Upgrades one node pool as the last stage of `pool_run` does.
     pub(in crate::strategy) fn with_pool_override(mut self, pool: PoolId, pool_run: &Run) -> Run {
-        let own = pool_run.config.plan.stages.last().map(|stage| (pool, (stage.clone(), pool_run.config.rules)));
-        Arc::make_mut(&mut self.config).pools.extend(own);
+        let own =
+            pool_run.config.plan.stages.last().map(|stage| (pool, (stage.clone(), pool_run.config.drain_options)));
+        Arc::make_mut(&mut self.config).pool_overrides.extend(own);
         self
     }
 
     fn advance_plan(&mut self, turn: &mut Turn<'_, '_>) {
         let config = Arc::clone(&self.config);
         let plan = &config.plan;
-        if self.state == PlanState::Before {
+        if self.state == PlanState::NotStarted {
             if waits_for(plan.start, turn) {
                 return;
             }
-            self.state = PlanState::Staged;
-            self.left_over = leftover_surge_nodes(turn);
+            self.state = PlanState::RunningStages;
+            self.leftover_surge_nodes = leftover_surge_nodes(turn);
             if let Err(unknown) = self.begin_stage(plan, turn) {
                 return self.finish(Err(unknown), turn);
             }
         }
         let closed_until = plan.window.and_then(|window| window.next_opening_if_closed(turn.now()));
         let finishes = plan.window.is_some_and(|window| window.finishes);
-        while self.state == PlanState::Staged && self.advance_current_stage(&config, closed_until.is_none(), turn) {}
-        if self.state == PlanState::Staged
+        while self.state == PlanState::RunningStages
+            && self.advance_current_stage(&config, closed_until.is_none(), turn)
+        {}
+        if self.state == PlanState::RunningStages
             && let Some(stage) = plan.stages.get(self.stage)
         {
-            if turn.now() < self.delayed {
-                turn.until(self.delayed);
+            if turn.now() < self.first_group_start_at {
+                turn.until(self.first_group_start_at);
                 turn.blocked(NotYet::Pause);
             }
             if let Some(rollout) = &self.rollout {
                 rollout.register_wakeups(turn);
             }
-            for group in &mut self.running {
+            for group in &mut self.running_groups {
                 let (own, _) = config.stage_and_drain_rules_for(stage, group.group());
                 group.register_wakeups(own, finishes || stage.any_time || closed_until.is_none(), turn);
             }
@@ -176,16 +186,16 @@ impl Run {
         };
         let finishes = plan.window.is_some_and(|window| window.finishes);
         let window_open = window_open || stage.any_time;
-        for group in &mut self.running {
+        for group in &mut self.running_groups {
             let (own, _) = config.stage_and_drain_rules_for(stage, group.group());
             group.advance_upgrade(own, window_open || finishes, turn);
         }
         let (mut stops, mut rolled_back) = (false, false);
-        self.running.retain(|group| {
+        self.running_groups.retain(|group| {
             let Some(result) = group.result() else { return true };
             if let Err(left) = result {
-                self.errors.push(left.text.clone());
-                stops |= left.stops;
+                self.errors.push(left.message.clone());
+                stops |= left.stops_plan;
                 rolled_back |= group.has_rolled_back();
             }
             false
@@ -193,7 +203,7 @@ impl Run {
         if stops {
             return self.fail_once_rollbacks_finish(rolled_back, turn);
         }
-        if turn.now() < self.delayed {
+        if turn.now() < self.first_group_start_at {
             return false;
         }
         if let Some(rollout) = &mut self.rollout {
@@ -208,14 +218,14 @@ impl Run {
         }
         let mut began = false;
         while window_open && let Some(next) = self.next_startable_group_index(config, stage) {
-            let (group, start) = (self.ahead.remove(next), Time::ZERO + plan.start);
-            let since = *self.began.get_or_insert(turn.now());
+            let (group, start) = (self.pending_groups.remove(next), Time::ZERO + plan.start);
+            let since = *self.started_at.get_or_insert(turn.now());
             let (own, rules) = config.stage_and_drain_rules_for(stage, group);
-            let group = GroupUpgrade::new(group, own, start, &mut self.left_over, turn);
-            self.running.extend(group.map(|group| group.with_wait_start(since).with_drain_rules(rules)));
+            let group = GroupUpgrade::new(group, own, start, &mut self.leftover_surge_nodes, turn);
+            self.running_groups.extend(group.map(|group| group.with_wait_start_time(since).with_drain_rules(rules)));
             began = true;
         }
-        if self.running.is_empty() && self.ahead.is_empty() {
+        if self.running_groups.is_empty() && self.pending_groups.is_empty() {
             self.stage += 1;
             if let Err(unknown) = self.begin_stage(plan, turn) {
                 self.finish(Err(unknown), turn);
@@ -229,29 +239,29 @@ impl Run {
     /// Fails the plan, but only after the groups that are rolling back have finished. If one group has `rolled_back`,
     /// the others that still can do so follow. Returns whether any group is left.
     fn fail_once_rollbacks_finish(&mut self, rolled_back: bool, turn: &mut Turn<'_, '_>) -> bool {
-        self.ahead.clear();
+        self.pending_groups.clear();
         if rolled_back {
-            self.running.iter_mut().for_each(|group| group.join_rollback_of_other_groups(turn));
+            self.running_groups.iter_mut().for_each(|group| group.join_rollback_of_other_groups(turn));
         }
-        self.running.retain(GroupUpgrade::is_rolling_back);
-        if self.running.is_empty() {
+        self.running_groups.retain(GroupUpgrade::is_rolling_back);
+        if self.running_groups.is_empty() {
             self.finish(Err(self.errors.join("; ")), turn);
         }
-        !self.running.is_empty()
+        !self.running_groups.is_empty()
     }
 
     /// Returns the index, among the node groups that have not started, of one that may start now. Unless their stage is
     /// `together`, groups run one at a time.
     fn next_startable_group_index(&self, config: &PlanRunConfig, stage: &Stage) -> Option<usize> {
         let takes_turns = |group: Group| !config.stage_and_drain_rules_for(stage, group).0.together;
-        let is_busy = self.running.iter().any(|running| takes_turns(running.group()));
-        self.ahead.iter().position(|group| !is_busy || !takes_turns(*group))
+        let is_busy = self.running_groups.iter().any(|running| takes_turns(running.group()));
+        self.pending_groups.iter().position(|group| !is_busy || !takes_turns(*group))
     }
 
     fn begin_stage(&mut self, plan: &Plan, turn: &Turn<'_, '_>) -> Result<(), String> {
-        self.ahead = match plan.stages.get(self.stage) {
+        self.pending_groups = match plan.stages.get(self.stage) {
             Some(stage) => {
-                self.delayed = turn.now() + stage.delay;
+                self.first_group_start_at = turn.now() + stage.delay;
                 self.rollout =
                     stage.rollout.as_ref().map(|asked| RolloutInProgress::new(asked, turn.seen)).transpose()?;
                 groups_of_stage(stage, turn.seen)?
@@ -262,9 +272,9 @@ impl Run {
     }
 
     fn finish(&mut self, result: Result<(), String>, turn: &mut Turn<'_, '_>) {
-        self.state = PlanState::Over;
-        self.running.clear();
-        self.ahead.clear();
+        self.state = PlanState::Finished;
+        self.running_groups.clear();
+        self.pending_groups.clear();
         turn.orders.ended = Some(result);
     }
 }
@@ -294,7 +304,7 @@ impl Window {
 fn groups_of_stage(stage: &Stage, cluster_view: &Reported<'_>) -> Result<Vec<Group>, String> {
     let mut pools: Vec<PoolId> =
         cluster_view.spec.pools.ids().filter(|pool| cluster_view.spec.pools[*pool].upgrade).collect();
-    pools.cold_sort_by(|one, other| cluster_view.spec.pools[*one].name.cmp(&cluster_view.spec.pools[*other].name));
+    pools.dyn_sort_by(|one, other| cluster_view.spec.pools[*one].name.cmp(&cluster_view.spec.pools[*other].name));
     let workers = pools.iter().map(|pool| Group::Workers(*pool));
     Ok(match &stage.groups {
         Groups::Masters if cluster_view.workers_only => Vec::new(),

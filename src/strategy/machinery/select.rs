@@ -14,9 +14,9 @@ use crate::world::messages::reported::{Instance, Reported};
 /// etcd, each with the index of the step to resume at.
 pub(super) struct SelectedNodes {
     pub(super) nodes: Vec<NodeId>,
-    pub(super) half_way: Vec<(NodeId, usize)>,
+    pub(super) partly_upgraded: Vec<(NodeId, usize)>,
     /// Number of running instances in the group, excluding those terminated just now and still reported as running.
-    pub(super) size: usize,
+    pub(super) group_size: usize,
 }
 
 /// Selects the nodes of `group` to upgrade. `plan_start` is when the plan's first run started.
@@ -57,7 +57,7 @@ pub(super) fn select_nodes_to_upgrade(
         half_way.extend(nodes.extract_if(.., |node| has_left_etcd(*node, seen)).map(|node| (node, removal + 1)));
     }
     nodes.splice(0..0, half_way.iter().map(|(node, _)| *node));
-    SelectedNodes { nodes, half_way, size: machines.len() }
+    SelectedNodes { nodes, partly_upgraded: half_way, group_size: machines.len() }
 }
 
 /// Returns the instances that the tool has just terminated but that are still reported as running, sorted by ID.
@@ -75,9 +75,9 @@ pub(super) fn has_left_etcd(node: NodeId, cluster_view: &Reported<'_>) -> bool {
     cluster_view.instance(node).master.is_some_and(|master| cluster_view.members.standing(master).is_none())
 }
 
-fn is_at_target_minor_version(machine: &Instance, cluster_view: &Reported<'_>) -> bool {
-    let target = cluster_view.target(machine.pool);
-    (machine.version.major, machine.version.minor) == (target.major, target.minor)
+fn is_at_target_minor_version(instance: &Instance, cluster_view: &Reported<'_>) -> bool {
+    let target = cluster_view.target(instance.pool);
+    (instance.version.major, instance.version.minor) == (target.major, target.minor)
 }
 
 /// Returns the index of the step after the last `Step::Transition`, provided that the node is uncordoned later (an
@@ -106,7 +106,7 @@ pub(super) fn instances_awaiting_replacement<'a>(
 ) -> impl Iterator<Item = NodeId> + 'a {
     let later = move |node: NodeId, slot: u32| {
         cluster_view
-            .census
+            .instance_index
             .instances_in_slot(slot)
             .any(|other| other > node && cluster_view.instance(other).pool == pool)
     };

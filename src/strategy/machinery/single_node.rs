@@ -11,7 +11,7 @@ use crate::strategy::turn::Turn;
 use crate::world::ids::NodeId;
 use crate::world::messages::command::{Command, NodeProcess};
 
-/// Steps in progress on one node. The first error ends them.
+/// Runs a list of upgrade steps on one node, and stops at the first error.
 #[derive(Clone, Debug)]
 pub(in crate::strategy) struct SingleNodeStepRunner {
     stage: Arc<Stage>,
@@ -32,20 +32,20 @@ impl SingleNodeStepRunner {
         let mut context = GroupUpgradeContext {
             group: turn.seen.instance(self.upgrade.original_node()).pool.map_or(Group::Masters, Group::Workers),
             stage,
-            honors: HonoredAnnotations::Nothing,
+            honored_annotations: HonoredAnnotations::Nothing,
             shared_timeout_since: None,
             on_error: &stage.on_error,
-            claimed: &mut Vec::new(),
-            extras: &[],
-            surging: 0,
-            size: 1,
-            taken: false,
-            left_over: &mut Vec::new(),
-            held_at: None,
+            claimed_slots: &mut Vec::new(),
+            surge_nodes: &[],
+            surge_replacement_count: 0,
+            group_size: 1,
+            is_quorum_guard_held: false,
+            leftover_surge_nodes: &mut Vec::new(),
+            lockstep_step_index: None,
         };
         self.upgrade.advance_all_steps(&stage.steps, &mut context, turn);
         self.upgrade.register_wakeups(&stage.steps, &context, turn);
-        self.upgrade.result().map(|result| result.clone().map_err(|failure| failure.text))
+        self.upgrade.result().map(|result| result.clone().map_err(|failure| failure.message))
     }
 }
 

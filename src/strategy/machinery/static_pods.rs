@@ -13,9 +13,9 @@ use crate::world::messages::disturbance::MasterProcess;
 use crate::world::messages::reported::Sight;
 
 impl Swap {
-    /// Returns the swap that upgrades nothing and instead sends SIGTERM to the node's API server, which the kubelet
-    /// restarts once it has exited. Source: Kubernetes documentation, "Upgrading kubeadm clusters", "Considerations
-    /// when upgrading etcd".
+    /// Returns a static pod step that upgrades nothing and instead sends SIGTERM to the node's API server, which the
+    /// kubelet restarts once it has exited. Source: Kubernetes documentation, "Upgrading kubeadm clusters",
+    /// "Considerations when upgrading etcd".
     ///
     /// Callers can match [`Step`](super::plan::Step) exhaustively, so this cannot be a variant of its own.
     pub(in crate::strategy) const fn api_server_restart() -> Swap {
@@ -33,100 +33,118 @@ impl Swap {
 /// A static pod upgrade in progress on one control-plane node.
 #[derive(Clone, Debug)]
 pub(super) struct StaticPodUpgrade {
-    master: MasterId,
+    control_plane_id: MasterId,
     /// Components not yet upgraded, in reverse order.
-    ahead: Vec<MasterProcess>,
+    pending_components: Vec<MasterProcess>,
     /// Components whose manifests have been replaced, each with its previous version.
-    swapped: Vec<(MasterProcess, Version)>,
+    replaced_components: Vec<(MasterProcess, Version)>,
     /// When the most recent manifest was written.
-    since: Time,
+    manifest_written_at: Time,
 }
 
 impl StaticPodUpgrade {
     /// Starts upgrading the components that are not at the target version.
-    pub(super) fn begin(swap: &Swap, master: MasterId, turn: &Turn<'_, '_>) -> StaticPodUpgrade {
-        let any = swap.one_process && swap.processes.iter().any(|process| needs_upgrade(master, *process, turn));
+    pub(super) fn begin(upgrade_config: &Swap, master: MasterId, turn: &Turn<'_, '_>) -> StaticPodUpgrade {
+        let any = upgrade_config.one_process
+            && upgrade_config.processes.iter().any(|process| needs_upgrade(master, *process, turn));
         let old = |process: &MasterProcess| any || needs_upgrade(master, *process, turn);
-        let ahead = swap.processes.iter().rev().copied().filter(old).collect();
-        StaticPodUpgrade { master, ahead, swapped: Vec::new(), since: turn.now() }
+        let ahead = upgrade_config.processes.iter().rev().copied().filter(old).collect();
+        StaticPodUpgrade {
+            control_plane_id: master,
+            pending_components: ahead,
+            replaced_components: Vec::new(),
+            manifest_written_at: turn.now(),
+        }
     }
 
     /// Advances the static pod upgrade as far as possible. Returns the result once it has finished.
-    pub(super) fn advance_to_result(&mut self, swap: &Swap, turn: &mut Turn<'_, '_>) -> Option<Result<(), String>> {
-        if *swap == Swap::api_server_restart() {
-            let (master, process) = (self.master, MasterProcess::ApiServer);
+    pub(super) fn advance_to_result(
+        &mut self,
+        upgrade_config: &Swap,
+        turn: &mut Turn<'_, '_>,
+    ) -> Option<Result<(), String>> {
+        if *upgrade_config == Swap::api_server_restart() {
+            let (master, process) = (self.control_plane_id, MasterProcess::ApiServer);
             let version = turn.seen.static_pod(master, process).version;
             turn.give(Command::SwapStaticPod { master, process, version });
             return Some(Ok(()));
         }
         let now = turn.now();
         loop {
-            let waits = !self.swapped.is_empty();
-            if waits && !(now > self.since && self.poll_schedule(swap).ticks_at(now)) {
+            let waits = !self.replaced_components.is_empty();
+            if waits && !(now > self.manifest_written_at && self.poll_schedule(upgrade_config).ticks_at(now)) {
                 return None;
             }
             if waits && let Some(process) = self.first_unready_static_pod(turn) {
-                let late = swap.deadline.is_some_and(|deadline| now >= self.since + deadline);
-                return late.then(|| Err(self.handle_readiness_timeout(process, swap, turn)));
+                let late = upgrade_config.deadline.is_some_and(|deadline| now >= self.manifest_written_at + deadline);
+                return late.then(|| Err(self.handle_readiness_timeout(process, upgrade_config, turn)));
             }
-            if self.ahead.is_empty() {
+            if self.pending_components.is_empty() {
                 return Some(Ok(()));
             }
-            self.since = now;
-            while let Some(process) = self.ahead.pop() {
-                self.swapped.push((process, turn.seen.static_pod(self.master, process).version));
+            self.manifest_written_at = now;
+            while let Some(process) = self.pending_components.pop() {
+                self.replaced_components.push((process, turn.seen.static_pod(self.control_plane_id, process).version));
                 let version = turn.seen.goal.plane;
-                turn.give(Command::SwapStaticPod { master: self.master, process, version });
-                if !swap.together {
+                turn.give(Command::SwapStaticPod { master: self.control_plane_id, process, version });
+                if !upgrade_config.together {
                     break;
                 }
             }
         }
     }
 
-    fn poll_schedule(&self, swap: &Swap) -> Poll {
-        Poll { phase: self.since, period: swap.every }
+    fn poll_schedule(&self, upgrade_config: &Swap) -> Poll {
+        Poll { phase: self.manifest_written_at, period: upgrade_config.every }
     }
 
     /// Returns the first replaced static pod that the API server does not report as Ready at the new version.
     fn first_unready_static_pod(&self, turn: &Turn<'_, '_>) -> Option<MasterProcess> {
-        let mut swapped = self.swapped.iter().map(|(process, _)| *process);
-        let first = self.swapped.first().map(|(process, _)| *process);
+        let mut swapped = self.replaced_components.iter().map(|(process, _)| *process);
+        let first = self.replaced_components.first().map(|(process, _)| *process);
         if turn.seen.api.is_err() {
             return first;
         }
         swapped.find(|process| {
-            let pod = turn.seen.static_pod(self.master, *process);
-            needs_upgrade(self.master, *process, turn) || !pod.ready
+            let pod = turn.seen.static_pod(self.control_plane_id, *process);
+            needs_upgrade(self.control_plane_id, *process, turn) || !pod.ready
         })
     }
 
-    fn handle_readiness_timeout(&mut self, process: MasterProcess, swap: &Swap, turn: &mut Turn<'_, '_>) -> String {
-        if swap.rollback {
-            for (swapped, version) in std::mem::take(&mut self.swapped) {
+    fn handle_readiness_timeout(
+        &mut self,
+        process: MasterProcess,
+        upgrade_config: &Swap,
+        turn: &mut Turn<'_, '_>,
+    ) -> String {
+        if upgrade_config.rollback {
+            for (swapped, version) in std::mem::take(&mut self.replaced_components) {
                 if swapped != MasterProcess::Etcd || process == MasterProcess::Etcd {
-                    turn.give(Command::SwapStaticPod { master: self.master, process: swapped, version });
+                    turn.give(Command::SwapStaticPod { master: self.control_plane_id, process: swapped, version });
                 }
             }
         }
         format!(
             "timed out waiting for {} on control-plane node {} to become ready at the new version",
             process.name(),
-            self.master.0 + 1
+            self.control_plane_id.0 + 1
         )
     }
 
     /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
-    pub(super) fn register_wakeups(&self, swap: &Swap, turn: &mut Turn<'_, '_>) {
-        let (now, tick) = (turn.now(), self.poll_schedule(swap));
+    pub(super) fn register_wakeups(&self, upgrade_config: &Swap, turn: &mut Turn<'_, '_>) {
+        let (now, tick) = (turn.now(), self.poll_schedule(upgrade_config));
         turn.poll(tick, Sight::ControlPlane);
-        if let Some(deadline) = swap.deadline {
-            turn.until(tick.from(self.since + deadline).max(tick.after(now)));
+        if let Some(deadline) = upgrade_config.deadline {
+            turn.until(tick.from(self.manifest_written_at + deadline).max(tick.after(now)));
         }
         match self.first_unready_static_pod(turn) {
             Some(process) => {
                 let name = process.name();
-                turn.blocked(NotYet::Gate(format!("{name} on control-plane node {} is not ready", self.master.0 + 1)));
+                turn.blocked(NotYet::Gate(format!(
+                    "{name} on control-plane node {} is not ready",
+                    self.control_plane_id.0 + 1
+                )));
             }
             None => turn.until(tick.after(now)),
         }

@@ -19,15 +19,15 @@ pub(super) fn surge_node_count(surge_rule: SurgeBy, group_size: usize, outdated_
 pub(super) fn launch_surge_nodes(
     group: Group,
     count: usize,
-    claimed: &mut Vec<u32>,
+    claimed_slots: &mut Vec<u32>,
     turn: &mut Turn<'_, '_>,
 ) -> Vec<Machine> {
     let Group::Workers(pool) = group else { return Vec::new() };
     let zones = group.zones(turn.seen);
     let mut machines = Vec::new();
     for (_, zone) in (0..count).zip((0..zones).cycle()) {
-        let slot = free_slot_in_same_zone(group, zone, claimed, turn.seen);
-        claimed.push(slot);
+        let slot = free_slot_in_same_zone(group, zone, claimed_slots, turn.seen);
+        claimed_slots.push(slot);
         machines.push(Machine::Coming(Place::in_pool(pool, slot), launched_instance_count(turn.seen)));
         turn.give(Command::Grow { pool, slot });
     }

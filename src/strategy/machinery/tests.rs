@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use crate::base::{Span, Time};
 use crate::config::{Diagnostics, Reader, Sources, parse, read};
 use crate::strategy::catalog::find;
-use crate::strategy::tests::harness::{Harness, cluster_spec, secs};
+use crate::strategy::tests::harness::{Harness, cluster_spec, time_at_secs};
 use crate::world::store::{ApiError, NodeReady};
 
 /// Sets up the named strategy with default settings on one control-plane node and two workers.
@@ -16,7 +16,7 @@ fn harness_for_strategy(name: &str) -> Harness {
 }
 
 /// Sets up the named strategy with the given TOML settings and node counts.
-fn harness_with_settings(strategy_name: &str, settings: &str, masters: u32, workers: u32) -> Harness {
+fn harness_with_settings(strategy_name: &str, settings: &str, control_plane_nodes: u32, workers: u32) -> Harness {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let source = sources.add("settings.toml", settings);
     let table = parse(&sources, source, &problems);
@@ -25,7 +25,7 @@ fn harness_with_settings(strategy_name: &str, settings: &str, masters: u32, work
     let values = read(strategy.entry, &mut reader);
     reader.finish();
     assert!(problems.is_empty(), "{strategy_name}: {:?}", problems.sorted());
-    Harness::new(cluster_spec(masters, workers), (strategy.build)(&values))
+    Harness::new(cluster_spec(control_plane_nodes, workers), (strategy.build)(&values))
 }
 
 /// Returns the time of the first log line that starts with `line_prefix`.
@@ -34,7 +34,7 @@ fn first_logged_at(harness: &Harness, line_prefix: &str) -> Option<Time> {
 }
 
 fn hours(hours: u64) -> Time {
-    secs(hours * 3600)
+    time_at_secs(hours * 3600)
 }
 
 #[test]
@@ -46,7 +46,7 @@ fn a_surge_upgrade_removes_the_old_node_only_when_the_new_one_is_ready() {
         stage.logged_at("order cordon workers-1").or(stage.logged_at("order cordon workers-2")).expect("an old one");
     assert!(cordoned >= grown + Span::secs(40 + 60 + 10), "{}", stage.transcript());
     assert_eq!(stage.log.iter().filter(|(_, line)| line.starts_with("order retire")).count(), 2);
-    assert_eq!(stage.ended.as_ref().map(|(_, result)| result.clone()), Some(Ok(())), "{}", stage.transcript());
+    assert_eq!(stage.outcome.as_ref().map(|(_, result)| result.clone()), Some(Ok(())), "{}", stage.transcript());
 }
 
 #[test]
@@ -55,7 +55,7 @@ fn a_static_pod_that_stays_unready_restores_the_old_manifests() {
     // No upgraded static pod ever becomes Ready.
     stage.broken_image = true;
     stage.run_until(hours(1));
-    let (at, result) = stage.ended.clone().expect("the command fails");
+    let (at, result) = stage.outcome.clone().expect("the command fails");
     assert!(result.expect_err("it fails").contains("to become ready at the new version"));
     let swaps: Vec<(Time, String)> =
         stage.log.iter().filter(|(_, line)| line.starts_with("order swap")).cloned().collect();
@@ -68,13 +68,13 @@ fn a_static_pod_that_stays_unready_restores_the_old_manifests() {
 fn a_node_that_never_joins_stalls_gke_and_fails_eks_at_its_timeout() {
     for (name, ends) in [("gke-surge", false), ("eks-managed", true)] {
         let mut stage = harness_for_strategy(name);
-        stage.run_until(secs(200));
+        stage.run_until(time_at_secs(200));
         stage.broken_image = true;
         stage.run_until(hours(10));
-        let calls = stage.calls;
-        assert_eq!(stage.ended.is_some(), ends, "{name}: {}", stage.transcript());
+        let calls = stage.actor_calls;
+        assert_eq!(stage.outcome.is_some(), ends, "{name}: {}", stage.transcript());
         stage.run_until(hours(100));
-        assert_eq!(stage.calls, calls, "{name} is not called while nothing changes");
+        assert_eq!(stage.actor_calls, calls, "{name} is not called while nothing changes");
     }
 }
 
@@ -84,10 +84,11 @@ fn an_agent_holding_the_reboot_lock_blocks_the_others_without_busy_polling() {
     stage.add_ready_pod_on_node("workers-1");
     stage.add_ready_pod_on_node("workers-2");
     stage.run_until(hours(3));
-    let (calls, cordons) = (stage.calls, stage.log.iter().filter(|(_, line)| line.starts_with("order cordon")).count());
+    let (calls, cordons) =
+        (stage.actor_calls, stage.log.iter().filter(|(_, line)| line.starts_with("order cordon")).count());
     assert!(cordons <= 2, "{}", stage.transcript());
     stage.run_until(hours(300));
-    assert_eq!(stage.calls, calls, "{}", stage.transcript());
+    assert_eq!(stage.actor_calls, calls, "{}", stage.transcript());
 }
 
 #[test]
@@ -118,7 +119,7 @@ fn a_cloned_plan_continues_exactly_like_the_original() {
         let mut whole = harness_for_strategy(name);
         whole.run_until(hours(3));
         let mut forked = harness_for_strategy(name);
-        forked.run_until(secs(300));
+        forked.run_until(time_at_secs(300));
         forked.actor = forked.actor.clone();
         forked.run_until(hours(3));
         assert_eq!(whole.transcript(), forked.transcript(), "{name}");
@@ -169,7 +170,7 @@ fn agents_reboot_nodes_only_within_the_daily_window() {
 fn quorum_guard_allows_one_control_plane_node_down_despite_max_unavailable() {
     let mut stage = harness_with_settings("openshift-mco", "max_unavailable = 3", 3, 3);
     stage.run_until(hours(5));
-    assert_eq!(stage.ended.clone().map(|(_, result)| result), Some(Ok(())), "{}", stage.transcript());
+    assert_eq!(stage.outcome.clone().map(|(_, result)| result), Some(Ok(())), "{}", stage.transcript());
     let reboots = |of: &str| -> Vec<Time> {
         let of = format!("order reboot {of}");
         stage.log.iter().filter(|(_, line)| line.starts_with(&of)).map(|(at, _)| *at).collect()
@@ -190,7 +191,7 @@ fn openshift_alerts_after_an_hour_of_draining_and_keeps_trying() {
         stage.logged_at("remark: alert: drain of node workers-1 has not finished yet"),
         Some(drains + Span::mins(60))
     );
-    assert!(stage.ended.is_none());
+    assert!(stage.outcome.is_none());
 }
 
 #[test]
@@ -229,8 +230,10 @@ fn cluster_api_does_not_wait_for_pods_on_an_unreachable_node() {
         stage.add_ready_pod_on_node("workers-1");
         stage.set_pdb_disruptions_allowed(1);
         // The kubelet is down, so the pod never terminates.
-        stage.leave = Span::mins(60 * 1000);
-        stage.schedule_action(secs(400), move |stage| stage.set_node_ready(stage.node_id_by_name("workers-1"), ready));
+        stage.pod_termination_time = Span::mins(60 * 1000);
+        stage.schedule_action(time_at_secs(400), move |stage| {
+            stage.set_node_ready(stage.node_id_by_name("workers-1"), ready)
+        });
         stage.run_until(hours(3));
         assert_eq!(first_logged_at(&stage, "order retire workers-1").is_some(), ends, "{}", stage.transcript());
     }
@@ -243,7 +246,7 @@ fn canceling_during_a_drain_restores_the_old_nodes() {
         stage.add_ready_pod_on_node("workers-1");
         stage.add_ready_pod_on_node("workers-2");
         stage.run_until(hours(3));
-        let (_, result) = stage.ended.clone().unwrap_or_else(|| panic!("{name}: {}", stage.transcript()));
+        let (_, result) = stage.outcome.clone().unwrap_or_else(|| panic!("{name}: {}", stage.transcript()));
         assert!(result.expect_err("it goes back").contains("rolled back"), "{name}");
         let back = stage.logged_at("order uncordon workers-1").expect("blue is uncordoned");
         assert!(stage.log.iter().all(|(at, line)| *at < back || !line.starts_with("order grow")), "{name}");
@@ -264,7 +267,7 @@ fn kubespray_uncordons_a_node_after_a_failed_drain_unless_disabled() {
         stage.add_ready_pod_on_node("workers-1");
         stage.run_until(hours(3));
         let drained = stage.logged_at("end   draining workers-1").expect("the drain ends");
-        let (at, result) = stage.ended.clone().expect("the playbook ends");
+        let (at, result) = stage.outcome.clone().expect("the playbook ends");
         assert_eq!(result.map_err(drop), ends, "{settings}: {}", stage.transcript());
         let back = stage.logged_at("order uncordon workers-1").filter(|back| *back <= drained);
         assert_eq!(back.is_some(), uncordoned, "{settings}: {}", stage.transcript());
@@ -275,10 +278,10 @@ fn kubespray_uncordons_a_node_after_a_failed_drain_unless_disabled() {
 #[test]
 fn an_eks_control_plane_rolls_back_if_it_is_not_healthy_in_time() {
     let mut stage = harness_with_settings("eks-managed", "", 3, 2);
-    stage.schedule_action(secs(200), |stage| stage.broken_image = true);
-    stage.schedule_action(secs(1300), |stage| stage.broken_image = false);
+    stage.schedule_action(time_at_secs(200), |stage| stage.broken_image = true);
+    stage.schedule_action(time_at_secs(1300), |stage| stage.broken_image = false);
     stage.run_until(hours(3));
-    let (_, result) = stage.ended.clone().expect("the update ends");
+    let (_, result) = stage.outcome.clone().expect("the update ends");
     assert!(result.expect_err("it failed").contains("masters was rolled back"), "{}", stage.transcript());
     assert_eq!(
         stage.count_logged("template of masters: 1.14.10") + stage.count_logged("order template of masters: 1.14.10"),
@@ -296,9 +299,9 @@ fn a_blocked_drain_fails_the_job_at_its_deadline_and_no_other_node_starts() {
     stage.add_ready_pod_on_node("workers-2");
     stage.run_until(hours(30));
     let cordons = stage.log.iter().filter(|(_, line)| line.starts_with("order cordon workers")).count();
-    assert_eq!((cordons, stage.ended.is_none()), (1, true), "{}", stage.transcript());
+    assert_eq!((cordons, stage.outcome.is_none()), (1, true), "{}", stage.transcript());
     // The Job's deadline counts from the start of the plan, including its wait for the control-plane nodes.
-    let took = first_logged_at(&stage, "remark: failed to drain").expect("the Job fails").since(secs(60));
+    let took = first_logged_at(&stage, "remark: failed to drain").expect("the Job fails").since(time_at_secs(60));
     assert!((Span::mins(15)..Span::mins(15) + Span::secs(6)).contains(&took), "{took}");
 }
 
@@ -324,13 +327,13 @@ fn a_tool_restarted_after_a_crash_at_any_time_ends_with_the_same_node_count() {
     for name in names {
         for died in [90, 170, 300, 420, 500, 700, 900] {
             let mut stage = harness_with_settings(name, "", 3, 2);
-            stage.run_until(secs(died));
-            let finished = stage.ended.is_some();
+            stage.run_until(time_at_secs(died));
+            let finished = stage.outcome.is_some();
             let strategy = find(name).expect("it is listed");
-            stage.restart_tool((strategy.build)(&strategy.entry.defaults()), secs(died + 60));
+            stage.restart_tool((strategy.build)(&strategy.entry.defaults()), time_at_secs(died + 60));
             stage.run_until(hours(40));
             let told = |stage: &Harness| format!("{name} at {died}: {}", stage.transcript());
-            assert_eq!(stage.ended.clone().map(|(_, result)| result), Some(Ok(())), "{}", told(&stage));
+            assert_eq!(stage.outcome.clone().map(|(_, result)| result), Some(Ok(())), "{}", told(&stage));
             stage.run_remaining_events();
             let running = stage.instances.iter().filter(|machine| machine.running).count();
             assert_eq!(running, 5, "{}", told(&stage));
@@ -355,7 +358,7 @@ fn with_two_pdbs_on_a_pod_every_tool_ends_or_reports_why_it_waits() {
             stage.add_ready_pod_on_node(worker);
         }
         stage.run_until(hours(9));
-        assert!(stage.ended.is_some() || !stage.orders.blocked.is_empty(), "{name}: {}", stage.transcript());
+        assert!(stage.outcome.is_some() || !stage.actor_output.blocked.is_empty(), "{name}: {}", stage.transcript());
     }
 }
 
@@ -368,7 +371,7 @@ fn a_window_that_opened_before_midnight_stays_open_until_its_end() {
         finishes: false,
     };
     let closed_until = |at| night.next_opening_if_closed(at);
-    assert_eq!((closed_until(hours(0)), closed_until(secs(4 * 3600 - 1))), (None, None));
+    assert_eq!((closed_until(hours(0)), closed_until(time_at_secs(4 * 3600 - 1))), (None, None));
     assert_eq!((closed_until(hours(4)), closed_until(hours(21))), (Some(hours(22)), Some(hours(22))));
     assert_eq!((closed_until(hours(22)), closed_until(hours(27))), (None, None));
     assert_eq!((closed_until(hours(28)), night.closing_time_if_open(hours(1))), (Some(hours(46)), Some(hours(4))));
@@ -379,37 +382,37 @@ fn a_window_that_opened_before_midnight_stays_open_until_its_end() {
 /// An external event during a test. The first field is its time in milliseconds.
 #[derive(Clone, Copy, Debug)]
 enum ExternalEvent {
-    Allow(u64, u32),
-    Silence(u64, u64),
-    Unready(u64, u64),
+    SetDisruptionsAllowed(u64, u32),
+    ApiOutage(u64, u64),
+    NodeNotReady(u64, u64),
 }
 
 fn any_external_event() -> impl Strategy<Value = ExternalEvent> {
     let moment = 55_000..900_000_u64;
     prop_oneof![
-        (moment.clone(), 0..3_u32).prop_map(|(at, allowed)| ExternalEvent::Allow(at, allowed)),
-        (moment.clone(), 1..20_000_u64).prop_map(|(at, lasting)| ExternalEvent::Silence(at, lasting)),
-        (moment, 1..90_000_u64).prop_map(|(at, lasting)| ExternalEvent::Unready(at, lasting)),
+        (moment.clone(), 0..3_u32).prop_map(|(at, allowed)| ExternalEvent::SetDisruptionsAllowed(at, allowed)),
+        (moment.clone(), 1..20_000_u64).prop_map(|(at, lasting)| ExternalEvent::ApiOutage(at, lasting)),
+        (moment, 1..90_000_u64).prop_map(|(at, lasting)| ExternalEvent::NodeNotReady(at, lasting)),
     ]
 }
 
 fn transcript_with_events(events: &[ExternalEvent], strategy_name: &str, poll_every_tick: bool) -> String {
     let mut stage = harness_for_strategy(strategy_name);
-    stage.eager = poll_every_tick;
+    stage.polls_every_tick = poll_every_tick;
     for worker in ["workers-1", "workers-1", "workers-2"] {
         stage.add_ready_pod_on_node(worker);
     }
     let after = |millis| Time::ZERO + Span::millis(millis);
     for happening in events.iter().copied() {
         match happening {
-            ExternalEvent::Allow(at, allowed) => {
+            ExternalEvent::SetDisruptionsAllowed(at, allowed) => {
                 stage.schedule_action(after(at), move |stage| stage.set_pdb_disruptions_allowed(allowed))
             }
-            ExternalEvent::Silence(at, lasting) => {
+            ExternalEvent::ApiOutage(at, lasting) => {
                 stage.schedule_action(after(at), |stage| stage.set_api_availability(Err(ApiError::Timeout)));
                 stage.schedule_action(after(at + lasting), |stage| stage.set_api_availability(Ok(())));
             }
-            ExternalEvent::Unready(at, lasting) => {
+            ExternalEvent::NodeNotReady(at, lasting) => {
                 stage.schedule_action(after(at), |stage| {
                     stage.set_node_ready(stage.node_id_by_name("workers-2"), NodeReady::False)
                 });
@@ -426,7 +429,7 @@ fn transcript_with_events(events: &[ExternalEvent], strategy_name: &str, poll_ev
 #[test]
 fn a_tool_polls_again_after_an_api_outage_during_a_drain() {
     for (at, lasting, name) in [(320_771, 14_250, "gke-surge"), (295_021, 1_010, "canary-pool")] {
-        let silence = [ExternalEvent::Silence(at, lasting)];
+        let silence = [ExternalEvent::ApiOutage(at, lasting)];
         assert_eq!(
             transcript_with_events(&silence, name, false),
             transcript_with_events(&silence, name, true),

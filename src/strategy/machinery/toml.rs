@@ -11,7 +11,7 @@ use crate::world::messages::disturbance::MasterProcess;
 use crate::world::messages::fact::StepPhase;
 
 /// Upper limit on counts in a plan, such as surge nodes per zone or consecutive successes.
-const MAX_COUNT: u32 = 1_000_000;
+const MAX_PLAN_COUNT_VALUE: u32 = 1_000_000;
 /// Retry interval when `on_error` is "retry".
 const RETRY_DELAY: Span = Span::secs(10);
 
@@ -120,7 +120,7 @@ fn parse_surge(item: &Item<'_>) -> Option<Surge> {
         return item.int_or_percent().map(|by| Surge { by: SurgeBy::Amount(Amount::up(by)), until });
     }
     let mut reader = item.table()?;
-    let each = reader.required("per_zone").u32(0..=MAX_COUNT);
+    let each = reader.required("per_zone").u32(0..=MAX_PLAN_COUNT_VALUE);
     let least = reader.optional("least").int_or_percent().unwrap_or(IntOrPercent::Int(0));
     reader.finish();
     let until = Gate::of(vec![Condition::ExtrasInEachZone], WATCHES).provisions();
@@ -247,7 +247,7 @@ fn parse_step(item: &Item<'_>) -> Option<Step> {
     let read = match reader.one_of(&["drain", "wait", "swap", "surge", "gate"]) {
         Some(("drain", how)) => parse_drain(&how).map(Step::Drain),
         Some(("wait", span)) => span.span().map(|span| Step::Wait(StepPhase::Soak, span)),
-        Some(("swap", processes)) => Some(Step::Swap(parse_static_pod_swap(&processes, &mut reader))),
+        Some(("swap", processes)) => Some(Step::Swap(parse_static_pod_upgrade(&processes, &mut reader))),
         Some(("surge", most)) => most.int_or_percent().map(|most| {
             let until = Gate::of(vec![Condition::NodeReady], WATCHES).provisions();
             let deadline = reader.optional("deadline").span().unwrap_or(Span::ZERO);
@@ -291,7 +291,7 @@ fn parse_drain(item: &Item<'_>) -> Option<Drain> {
     Some(Drain { how, on_deadline })
 }
 
-fn parse_static_pod_swap(processes: &Item<'_>, reader: &mut Reader<'_>) -> Swap {
+fn parse_static_pod_upgrade(processes: &Item<'_>, reader: &mut Reader<'_>) -> Swap {
     let known = MasterProcess::ALL.map(|process| (process.name(), process));
     Swap {
         processes: parse_list(processes, |name| name.choice(&known)),
@@ -314,7 +314,7 @@ fn parse_health_check(mut reader: Reader<'_>, item: &Item<'_>) -> Gate {
     let gate = Gate {
         conditions,
         every: reader.optional("every").span_within(period).unwrap_or(SCRIPT_LOOKS),
-        times: reader.optional("times").u32(1..=MAX_COUNT).unwrap_or(1),
+        times: reader.optional("times").u32(1..=MAX_PLAN_COUNT_VALUE).unwrap_or(1),
         again: reader.optional("again").span().unwrap_or(SCRIPT_LOOKS),
         deadline: reader.optional("deadline").span().filter(|deadline| !deadline.is_zero()),
         class: Class::Gate,

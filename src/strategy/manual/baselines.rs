@@ -1,7 +1,7 @@
 //! Deliberately unsafe strategies that show the cost of skipping drains, replacing many nodes at once or bypassing
 //! PodDisruptionBudgets.
 
-use super::shell::{DELETE_EMPTYDIR_DATA, FORCE, typed_drain};
+use super::shell::{DELETE_EMPTYDIR_DATA, DRAIN_FORCE_FLAG_SETTING, typed_drain};
 use crate::base::Span;
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::drain::DrainSettings;
@@ -13,16 +13,19 @@ use crate::world::messages::disturbance::MasterProcess;
 
 /// The `in-place-no-drain` strategy: upgrades every node in place without draining it.
 pub static IN_PLACE_NO_DRAIN: StrategyEntry =
-    baseline_strategy_entry(&IN_PLACE_ENTRY, |values| Box::new(Run::new(in_place_plan(values))));
+    baseline_strategy_entry(&IN_PLACE_NO_DRAIN_CATALOG_ENTRY, |values| Box::new(Run::new(in_place_plan(values))));
 /// The `big-bang` strategy: terminates all nodes of a group at once.
-pub static BIG_BANG: StrategyEntry =
-    baseline_strategy_entry(&BIG_BANG_ENTRY, |values| Box::new(Run::new(all_nodes_at_once_plan(values))));
+pub static BIG_BANG: StrategyEntry = baseline_strategy_entry(&ALL_NODES_AT_ONCE_CATALOG_ENTRY, |values| {
+    Box::new(Run::new(all_nodes_at_once_plan(values)))
+});
 /// The `masters-parallel` strategy: replaces several control-plane nodes at a time.
-pub static MASTERS_PARALLEL: StrategyEntry =
-    baseline_strategy_entry(&PARALLEL_ENTRY, |values| Box::new(Run::new(parallel_control_plane_plan(values))));
+pub static MASTERS_PARALLEL: StrategyEntry = baseline_strategy_entry(&PARALLEL_CONTROL_PLANE_CATALOG_ENTRY, |values| {
+    Box::new(Run::new(parallel_control_plane_plan(values)))
+});
 /// The `delete-drain` strategy: drains nodes by deleting pods instead of evicting them.
-pub static DELETE_DRAIN: StrategyEntry =
-    baseline_strategy_entry(&DELETE_DRAIN_ENTRY, |values| Box::new(Run::new(drain_by_pod_deletion_plan(values))));
+pub static DELETE_DRAIN: StrategyEntry = baseline_strategy_entry(&DRAIN_BY_DELETION_CATALOG_ENTRY, |values| {
+    Box::new(Run::new(drain_by_pod_deletion_plan(values)))
+});
 
 const fn baseline_strategy_entry(
     entry: &'static Entry,
@@ -31,11 +34,12 @@ const fn baseline_strategy_entry(
     StrategyEntry { entry, build, target: Target::Needed, hides_etcd: false }
 }
 
-const OWN_CHOICE: &str = "rollproof's choice: this strategy is a deliberately unsafe example, not a real tool";
+const UNSAFE_EXAMPLE_DEFAULTS_SOURCE: &str =
+    "rollproof's choice: this strategy is a deliberately unsafe example, not a real tool";
 const SKEW_POLICY_SOURCE: &str =
     "Kubernetes documentation, \"Version Skew Policy\": drain a node before a minor version upgrade of its kubelet";
 
-static IN_PLACE_ENTRY: Entry = Entry {
+static IN_PLACE_NO_DRAIN_CATALOG_ENTRY: Entry = Entry {
     name: "in-place-no-drain",
     about: "Unsafe example: upgrades every node in place without cordoning or draining it.",
     details: "The in-place-no-drain strategy upgrades the control-plane nodes, then the workers, without draining \
@@ -44,78 +48,92 @@ static IN_PLACE_ENTRY: Entry = Entry {
               missed heartbeats for the node monitor grace period.\n\nWith `how = \"kubelet\"`, new packages are \
               installed and the kubelet restarts, as do the static pods on a control-plane node. Other pods keep \
               running.",
-    settings: &IN_PLACE_SETTINGS,
+    settings: &IN_PLACE_NO_DRAIN_SETTINGS,
     sources: &[SKEW_POLICY_SOURCE],
 };
 
-static IN_PLACE_SETTINGS: [Setting; 3] = [
+static IN_PLACE_NO_DRAIN_SETTINGS: [Setting; 3] = [
     START,
     setting(
         "how",
         Kind::Choice(&["reboot", "kubelet"]),
         "\"reboot\"",
         "How each node is upgraded: by rebooting it, or by restarting only the kubelet and static pods.",
-        OWN_CHOICE,
+        UNSAFE_EXAMPLE_DEFAULTS_SOURCE,
     ),
-    count("at_once", (1, 5000), "1", "nodes", "Number of worker nodes upgraded at a time.", OWN_CHOICE),
+    count(
+        "at_once",
+        (1, 5000),
+        "1",
+        "nodes",
+        "Number of worker nodes upgraded at a time.",
+        UNSAFE_EXAMPLE_DEFAULTS_SOURCE,
+    ),
 ];
 
-static BIG_BANG_ENTRY: Entry = Entry {
+static ALL_NODES_AT_ONCE_CATALOG_ENTRY: Entry = Entry {
     name: "big-bang",
     about: "Unsafe example: terminates all nodes of a node group at once and lets the group launch replacements.",
     details: "The big-bang strategy terminates all control-plane nodes together, then all nodes of each worker group \
          together, without cordoning, draining or validating the cluster first. etcd has no quorum until the \
          replacement control-plane nodes are up; its data survives on its volumes.",
-    settings: &BIG_BANG_SETTINGS,
+    settings: &ALL_NODES_AT_ONCE_SETTINGS,
     sources: &["kops issue 7315: control-plane nodes replaced a second apart, without drains or validation"],
 };
 
-static BIG_BANG_SETTINGS: [Setting; 2] = [
+static ALL_NODES_AT_ONCE_SETTINGS: [Setting; 2] = [
     START,
     setting(
         "include_control_plane",
         Kind::Bool,
         "true",
         "Whether the control-plane nodes are replaced too. If false, only workers are replaced.",
-        OWN_CHOICE,
+        UNSAFE_EXAMPLE_DEFAULTS_SOURCE,
     ),
 ];
 
-static PARALLEL_ENTRY: Entry = Entry {
+static PARALLEL_CONTROL_PLANE_CATALOG_ENTRY: Entry = Entry {
     name: "masters-parallel",
     about: "Unsafe example: replaces several control-plane nodes at a time, then workers one at a time.",
     details: "The masters-parallel strategy replaces several control-plane nodes at once. Each node is cordoned, \
               drained and terminated, and its replacement must become Ready. Replacing two of three control-plane \
               nodes at a time always breaks etcd quorum.",
-    settings: &PARALLEL_SETTINGS,
+    settings: &PARALLEL_CONTROL_PLANE_SETTINGS,
     sources: &["etcd documentation, FAQ: \"What is failure tolerance?\""],
 };
 
-static PARALLEL_SETTINGS: [Setting; 2] = [
+static PARALLEL_CONTROL_PLANE_SETTINGS: [Setting; 2] = [
     START,
-    count("masters_at_once", (1, 9), "2", "nodes", "Number of control-plane nodes replaced at a time.", OWN_CHOICE),
+    count(
+        "masters_at_once",
+        (1, 9),
+        "2",
+        "nodes",
+        "Number of control-plane nodes replaced at a time.",
+        UNSAFE_EXAMPLE_DEFAULTS_SOURCE,
+    ),
 ];
 
-static DELETE_DRAIN_ENTRY: Entry = Entry {
+static DRAIN_BY_DELETION_CATALOG_ENTRY: Entry = Entry {
     name: "delete-drain",
     about: "Unsafe example: drains nodes by deleting pods instead of evicting them, which bypasses \
             PodDisruptionBudgets.",
     details: "The delete-drain strategy runs `kubectl drain --disable-eviction` on one node at a time, control-plane \
          nodes first. The node is then terminated, and its replacement must become Ready.",
-    settings: &DELETE_DRAIN_SETTINGS,
+    settings: &DRAIN_BY_DELETION_SETTINGS,
     sources: &["kubectl pkg/cmd/drain/drain.go, --disable-eviction"],
 };
 
-static DELETE_DRAIN_SETTINGS: [Setting; 4] = [
+static DRAIN_BY_DELETION_SETTINGS: [Setting; 4] = [
     START,
-    FORCE,
+    DRAIN_FORCE_FLAG_SETTING,
     DELETE_EMPTYDIR_DATA,
     setting(
         "post_drain_delay",
         SPAN,
         "\"5s\"",
         "Time to wait after draining a node before terminating it, like --post-drain-delay in kOps.",
-        OWN_CHOICE,
+        UNSAFE_EXAMPLE_DEFAULTS_SOURCE,
     ),
 ];
 

@@ -4,8 +4,8 @@
 //! one at a time. The first failure ends the command, and the remaining nodes stay cordoned.
 
 use super::shell::{
-    COMMAND_TIME, CommandStartupDelay, DELETE_EMPTYDIR_DATA, DRAIN_BY, FORCE, RETRY_TIME, delay_if_drain_is_scripted,
-    typed_drain,
+    COMMAND_STARTUP_TIME_SETTING, CommandStartupDelay, DELETE_EMPTYDIR_DATA, DRAIN_FORCE_FLAG_SETTING,
+    DRAIN_METHOD_SETTING, EVICTION_RETRY_OVERHEAD_SETTING, delay_if_drain_is_scripted, typed_drain,
 };
 use crate::base::Span;
 use crate::config::{Entry, Kind, Setting, Values};
@@ -23,16 +23,16 @@ use crate::world::store::ApiError;
 
 /// The `kubectl-drain` strategy.
 pub static KUBECTL_DRAIN: StrategyEntry = StrategyEntry {
-    entry: &ENTRY,
+    entry: &KUBECTL_DRAIN_CATALOG_ENTRY,
     build: |values| Box::new(KubectlDrainActor::from_settings(values)),
     target: Target::Ignored,
     hides_etcd: false,
 };
 
 /// Keyword in the `nodes` setting that selects the worker with the most pods.
-const BUSIEST_KEYWORD: &str = "busiest";
+const BUSIEST_NODE_KEYWORD: &str = "busiest";
 
-static ENTRY: Entry = Entry {
+static KUBECTL_DRAIN_CATALOG_ENTRY: Entry = Entry {
     name: "kubectl-drain",
     about: "kubectl drain: cordons the selected nodes and evicts their pods. Upgrades nothing.",
     details: "The kubectl-drain strategy cordons all nodes listed in `nodes`, then drains them one at a time. All \
@@ -41,9 +41,9 @@ static ENTRY: Entry = Entry {
               cordoned. Nothing is upgraded, regardless of `cluster.version.to`.",
     settings: &[
         START,
-        COMMAND_TIME,
-        DRAIN_BY,
-        RETRY_TIME,
+        COMMAND_STARTUP_TIME_SETTING,
+        DRAIN_METHOD_SETTING,
+        EVICTION_RETRY_OVERHEAD_SETTING,
         Setting {
             key: "nodes",
             about: "Comma-separated names of the nodes to drain, such as `workers-1`. `busiest` selects the worker \
@@ -71,7 +71,7 @@ static ENTRY: Entry = Entry {
             unit: "",
             source: "kubectl pkg/cmd/drain/drain.go, --ignore-daemonsets",
         },
-        FORCE,
+        DRAIN_FORCE_FLAG_SETTING,
         DELETE_EMPTYDIR_DATA,
     ],
     sources: &["kubectl pkg/cmd/drain/drain.go", "kubectl pkg/drain/drain.go"],
@@ -79,47 +79,47 @@ static ENTRY: Entry = Entry {
 
 #[derive(Clone, Debug)]
 struct KubectlDrainActor {
-    start: Span,
-    command_time: Dist,
+    start_delay: Span,
+    command_startup_delay: Dist,
     /// The node names from the `nodes` setting.
     nodes: Vec<String>,
-    how: DrainSettings,
-    numbers: OrderNumbers,
-    stage: CommandState,
+    drain_settings: DrainSettings,
+    command_ids: OrderNumbers,
+    state: CommandState,
 }
 
 #[derive(Clone, Debug)]
 enum CommandState {
     /// The command has not sent its first request yet.
-    Before(CommandStartupDelay),
+    Starting(CommandStartupDelay),
     /// Cordoning the first node in `left`; the others follow.
     Cordoning {
-        order: u32,
+        command_id: u32,
         cordoned: Vec<NodeId>,
-        left: Vec<NodeId>,
+        remaining: Vec<NodeId>,
     },
     /// Draining the last node in `nodes`, which is in reverse order.
     Draining {
         drain: Drain,
         nodes: Vec<NodeId>,
     },
-    Over,
+    Finished,
 }
 
 impl Actor for KubectlDrainActor {
     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
-        let mut numbers = self.numbers;
+        let mut numbers = self.command_ids;
         let mut turn = Turn::new(seen, answers, orders, &mut numbers);
-        if let CommandState::Before(launch) = &mut self.stage
-            && !waits_for(self.start, &mut turn)
-            && launch.has_elapsed(self.command_time, &mut turn)
+        if let CommandState::Starting(launch) = &mut self.state
+            && !waits_for(self.start_delay, &mut turn)
+            && launch.has_elapsed(self.command_startup_delay, &mut turn)
         {
             self.resolve_nodes_and_start(&mut turn);
         }
         while self.advance_one_step(&mut turn) {}
         self.register_wakeups(&mut turn);
         let wait = turn.wait;
-        self.numbers = numbers;
+        self.command_ids = numbers;
         wait
     }
 
@@ -137,10 +137,10 @@ impl KubectlDrainActor {
         let each = delay_if_drain_is_scripted(values.choice("drain_by"), command_time);
         let retry_time = delay_if_drain_is_scripted(values.choice("drain_by"), values.dist("retry_time"));
         KubectlDrainActor {
-            start: values.span("start"),
-            command_time,
+            start_delay: values.span("start"),
+            command_startup_delay: command_time,
             nodes: labels.map(str::to_owned).collect(),
-            how: DrainSettings {
+            drain_settings: DrainSettings {
                 timeout,
                 ignore_daemonsets,
                 command_time: each,
@@ -148,8 +148,8 @@ impl KubectlDrainActor {
                 look: GONE_POLL + each.median(),
                 ..typed_drain(values).unwrap_or_default()
             },
-            numbers: OrderNumbers::default(),
-            stage: CommandState::Before(CommandStartupDelay::default()),
+            command_ids: OrderNumbers::default(),
+            state: CommandState::Starting(CommandStartupDelay::default()),
         }
     }
 
@@ -173,7 +173,7 @@ impl KubectlDrainActor {
             Some(node) => {
                 turn.begin(Unit::Node(*node), StepPhase::Cordoned);
                 let order = turn.give(Command::Cordon(*node));
-                self.stage = CommandState::Cordoning { order, cordoned, left: remaining };
+                self.state = CommandState::Cordoning { command_id: order, cordoned, remaining };
             }
             None => {
                 cordoned.reverse();
@@ -188,7 +188,7 @@ impl KubectlDrainActor {
             Some(node) => {
                 turn.end(Unit::Node(*node), StepPhase::Cordoned);
                 turn.begin(Unit::Node(*node), StepPhase::Draining);
-                self.stage = CommandState::Draining { drain: Drain::of_cordoned(*node, self.how), nodes };
+                self.state = CommandState::Draining { drain: Drain::of_cordoned(*node, self.drain_settings), nodes };
             }
             None => self.finish(Ok(()), turn),
         }
@@ -196,9 +196,9 @@ impl KubectlDrainActor {
 
     /// Advances the state machine by one step. Returns whether it made progress.
     fn advance_one_step(&mut self, turn: &mut Turn<'_, '_>) -> bool {
-        match &mut self.stage {
-            CommandState::Before(_) | CommandState::Over => false,
-            CommandState::Cordoning { order, cordoned, left } => {
+        match &mut self.state {
+            CommandState::Starting(_) | CommandState::Finished => false,
+            CommandState::Cordoning { command_id: order, cordoned, remaining: left } => {
                 let Some(result) = turn.answer(*order) else { return false };
                 let (mut cordoned, mut left) = (std::mem::take(cordoned), std::mem::take(left));
                 let node = left.remove(0);
@@ -236,18 +236,18 @@ impl KubectlDrainActor {
     }
 
     fn finish(&mut self, result: Result<(), String>, turn: &mut Turn<'_, '_>) {
-        self.stage = CommandState::Over;
+        self.state = CommandState::Finished;
         turn.orders.ended = Some(result);
     }
 
     fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
-        match &self.stage {
+        match &self.state {
             CommandState::Draining { drain, .. } => drain.arm(turn),
             CommandState::Cordoning { .. } if turn.seen.api.is_err() => turn.blocked(NotYet::ApiSilent),
-            CommandState::Before(launch) => {
+            CommandState::Starting(launch) => {
                 launch.register_wakeup(turn);
             }
-            CommandState::Cordoning { .. } | CommandState::Over => {}
+            CommandState::Cordoning { .. } | CommandState::Finished => {}
         }
     }
 }
@@ -256,7 +256,7 @@ impl KubectlDrainActor {
 fn resolve_node_name(label: &str, cluster_view: &Reported<'_>) -> Option<NodeId> {
     let mut here =
         cluster_view.instances().filter(|(node, machine)| machine.running && cluster_view.node(*node).is_some());
-    if label != BUSIEST_KEYWORD {
+    if label != BUSIEST_NODE_KEYWORD {
         return here.find(|(_, machine)| machine.label == label).map(|(node, _)| node);
     }
     let workers = here.filter(|(_, machine)| machine.pool.is_some());

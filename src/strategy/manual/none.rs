@@ -8,11 +8,15 @@ use crate::strategy::start::START;
 use crate::world::messages::command::Answer;
 use crate::world::messages::reported::Reported;
 
-/// The `none` strategy.
-pub static NONE: StrategyEntry =
-    StrategyEntry { entry: &ENTRY, build: |_| Box::new(IdleActor), target: Target::Ignored, hides_etcd: false };
+/// The `none` strategy: runs the simulation without upgrading anything.
+pub static NONE: StrategyEntry = StrategyEntry {
+    entry: &NO_UPGRADE_CATALOG_ENTRY,
+    build: |_| Box::new(IdleActor),
+    target: Target::Ignored,
+    hides_etcd: false,
+};
 
-static ENTRY: Entry = Entry {
+static NO_UPGRADE_CATALOG_ENTRY: Entry = Entry {
     name: "none",
     about: "No upgrade: only observes the cluster until the simulated time limit.",
     details: "Use the `none` strategy to test faults or a workload's own rollout without an upgrade. The run lasts \
@@ -51,15 +55,15 @@ impl Actor for IdleActor {
 mod tests {
     use super::*;
     use crate::base::Span;
-    use crate::strategy::tests::harness::{Harness, cluster_spec, secs};
+    use crate::strategy::tests::harness::{Harness, cluster_spec, time_at_secs};
 
     #[test]
     fn issues_no_commands_and_ends_one_tail_period_before_the_time_limit() {
         let mut spec = cluster_spec(1, 1);
         (spec.horizon, spec.tail) = (Span::secs(100), Span::secs(30));
         let mut stage = Harness::new(spec, Box::new(IdleActor));
-        stage.run_until(secs(1_000));
-        assert_eq!(stage.ended, Some((secs(70), Ok(()))));
+        stage.run_until(time_at_secs(1_000));
+        assert_eq!(stage.outcome, Some((time_at_secs(70), Ok(()))));
         assert_eq!(stage.transcript().lines().count(), 1, "{}", stage.transcript());
     }
 }

@@ -7,13 +7,13 @@ use crate::strategy::start::START;
 
 /// The `plan` strategy, whose stages are defined in the scenario's `[[strategy.stage]]` tables.
 pub static PLAN: StrategyEntry = StrategyEntry {
-    entry: &ENTRY,
+    entry: &CUSTOM_PLAN_CATALOG_ENTRY,
     build: |values| Box::new(Run::new(Plan::of(values.span("start"), Vec::new()))),
     target: Target::Welcome,
     hides_etcd: false,
 };
 
-static ENTRY: Entry = Entry {
+static CUSTOM_PLAN_CATALOG_ENTRY: Entry = Entry {
     name: "plan",
     about: "Custom upgrade plan: define your own stages, each with its node groups, order, concurrency and the steps \
             to run on each node.",
@@ -115,32 +115,32 @@ static ENTRY: Entry = Entry {
               apply only to workers.\n\n\
               Not supported: changing instance sizes, and steps that act on individual pods. See \
               scenarios/own-plan.toml for an example.",
-    settings: &SETTINGS,
+    settings: &CUSTOM_PLAN_SETTINGS,
     sources: &["custom upgrade plans are rollproof's own; their steps are defined in src/strategy/machinery/plan.rs"],
 };
 
-static SETTINGS: [Setting; 5] = [
+static CUSTOM_PLAN_SETTINGS: [Setting; 5] = [
     START,
     setting(
         "window_start",
         SPAN,
         "\"0s\"",
         "Time from the start of the simulation until the maintenance window first opens.",
-        OWN_CHOICE,
+        PLACEHOLDER_WINDOW_DEFAULTS_SOURCE,
     ),
     setting(
         "window_duration",
         SPAN,
         "\"0s\"",
         "Length of the maintenance window. 0s allows upgrades at any time.",
-        OWN_CHOICE,
+        PLACEHOLDER_WINDOW_DEFAULTS_SOURCE,
     ),
     setting(
         "window_every",
         PERIOD,
         "\"24h\"",
         "Interval between the starts of consecutive maintenance windows.",
-        OWN_CHOICE,
+        PLACEHOLDER_WINDOW_DEFAULTS_SOURCE,
     ),
     setting(
         "window_finishes",
@@ -148,9 +148,9 @@ static SETTINGS: [Setting; 5] = [
         "false",
         "Whether a node group that is being upgraded is finished after the maintenance window closes. If false, its \
          remaining nodes wait for the next window.",
-        OWN_CHOICE,
+        PLACEHOLDER_WINDOW_DEFAULTS_SOURCE,
     ),
 ];
 
-const OWN_CHOICE: &str = "rollproof's choice: this maintenance window default is only a placeholder, so set the value \
+const PLACEHOLDER_WINDOW_DEFAULTS_SOURCE: &str = "rollproof's choice: this maintenance window default is only a placeholder, so set the value \
                     that your cluster uses";

@@ -10,8 +10,8 @@ use crate::world::messages::reported::Reported;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RolloutRestart {
     app: AppId,
-    at: Time,
-    asked: bool,
+    send_at: Time,
+    is_request_sent: bool,
 }
 
 /// Delay before the operator reruns a failed command.
@@ -20,7 +20,7 @@ const RETRY_DELAY: crate::base::Span = crate::base::Span::secs(5);
 impl RolloutRestart {
     /// Creates a simulated operator who restarts the workload `app` at time `at`.
     pub fn new(app: AppId, at: Time) -> RolloutRestart {
-        RolloutRestart { app, at, asked: false }
+        RolloutRestart { app, send_at: at, is_request_sent: false }
     }
 }
 
@@ -32,17 +32,17 @@ impl Actor for RolloutRestart {
                     orders.ended = Some(Ok(()));
                     return Wait::for_answers();
                 }
-                Err(_) => (self.at, self.asked) = (seen.now + RETRY_DELAY, false),
+                Err(_) => (self.send_at, self.is_request_sent) = (seen.now + RETRY_DELAY, false),
             }
         }
-        if self.asked {
+        if self.is_request_sent {
             return Wait::for_answers();
         }
-        if seen.now < self.at {
+        if seen.now < self.send_at {
             orders.blocked.push(NotYet::Pause);
-            return Wait::until(self.at);
+            return Wait::until(self.send_at);
         }
-        self.asked = true;
+        self.is_request_sent = true;
         orders.give(0, Command::RestartRollout(self.app));
         Wait::for_answers()
     }

@@ -1,6 +1,6 @@
 //! Manual worker upgrades, either blue-green or canary, after the control-plane nodes have been replaced one at a time.
 
-use super::shell::{DELETE_EMPTYDIR_DATA, FORCE};
+use super::shell::{DELETE_EMPTYDIR_DATA, DRAIN_FORCE_FLAG_SETTING};
 use crate::base::IntOrPercent;
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::entry::{StrategyEntry, Target};
@@ -12,7 +12,7 @@ use crate::strategy::start::START;
 
 /// The `blue-green-manual` strategy: moves pods to a complete second node pool.
 pub static BLUE_GREEN_MANUAL: StrategyEntry = StrategyEntry {
-    entry: &MANUAL_ENTRY,
+    entry: &MANUAL_BLUE_GREEN_CATALOG_ENTRY,
     build: |values| Box::new(Run::new(manual_second_pool_plan(values))),
     target: Target::Needed,
     hides_etcd: false,
@@ -20,13 +20,13 @@ pub static BLUE_GREEN_MANUAL: StrategyEntry = StrategyEntry {
 
 /// The `canary-pool` strategy: replaces a few nodes and waits for a soak period before replacing the rest.
 pub static CANARY_POOL: StrategyEntry = StrategyEntry {
-    entry: &CANARY_ENTRY,
+    entry: &CANARY_POOL_CATALOG_ENTRY,
     build: |values| Box::new(Run::new(canary_second_pool_plan(values))),
     target: Target::Needed,
     hides_etcd: false,
 };
 
-static MANUAL_ENTRY: Entry = Entry {
+static MANUAL_BLUE_GREEN_CATALOG_ENTRY: Entry = Entry {
     name: "blue-green-manual",
     about: "Manual blue-green upgrade: creates a second node pool, cordons all old nodes, drains them one at a time, \
             and deletes them after a soak.",
@@ -38,11 +38,11 @@ static MANUAL_ENTRY: Entry = Entry {
               uncordoned, and the green nodes are cordoned, drained and deleted. `rollback_after` simulates an \
               operator who rolls back during the soak; `cancel_after` does the same during the drains. rollproof \
               simulates green nodes as new members of the same node pool.",
-    settings: &MANUAL_SETTINGS,
+    settings: &MANUAL_BLUE_GREEN_SETTINGS,
     sources: &["Kubernetes documentation, \"Safely Drain a Node\""],
 };
 
-static CANARY_ENTRY: Entry = Entry {
+static CANARY_POOL_CATALOG_ENTRY: Entry = Entry {
     name: "canary-pool",
     about: "Canary upgrade: replaces a few nodes of each pool and waits for a soak, then replaces the rest, adding \
             each new node first.",
@@ -50,31 +50,31 @@ static CANARY_ENTRY: Entry = Entry {
          pool, canary nodes are created and the same number of old nodes is cordoned and drained. Every workload \
          must be Ready before and after the soak; otherwise the pool rolls back to its old nodes and the upgrade \
          fails. The remaining nodes are replaced `max_surge` at a time, each after its replacement is Ready.",
-    settings: &CANARY_SETTINGS,
+    settings: &CANARY_POOL_SETTINGS,
     sources: &["the canary-pool strategy is rollproof's own, built from the steps of a surge upgrade"],
 };
 
-const OWN_CHOICE: &str =
+const MANUAL_STEP_DEFAULTS_SOURCE: &str =
     "rollproof's choice: no tool sets a default for this step of a manual upgrade, so use the value from your runbook";
-const KUBECTL_SOURCE: &str = "kubectl pkg/cmd/drain/drain.go";
+const KUBECTL_DRAIN_SOURCE: &str = "kubectl pkg/cmd/drain/drain.go";
 
-static MANUAL_SETTINGS: [Setting; 8] = [
+static MANUAL_BLUE_GREEN_SETTINGS: [Setting; 8] = [
     START,
     setting(
         "drain_timeout",
         SPAN,
         "\"0s\"",
         "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
-        KUBECTL_SOURCE,
+        KUBECTL_DRAIN_SOURCE,
     ),
-    FORCE,
+    DRAIN_FORCE_FLAG_SETTING,
     DELETE_EMPTYDIR_DATA,
     setting(
         "soak",
         SPAN,
         "\"1h\"",
         "Time for which the drained old (blue) nodes are kept before they are deleted.",
-        OWN_CHOICE,
+        MANUAL_STEP_DEFAULTS_SOURCE,
     ),
     setting(
         "apps_timeout",
@@ -82,14 +82,14 @@ static MANUAL_SETTINGS: [Setting; 8] = [
         "\"10m\"",
         "Maximum time for all workloads to become Ready after the last drain. The upgrade rolls back if this is \
          exceeded.",
-        OWN_CHOICE,
+        MANUAL_STEP_DEFAULTS_SOURCE,
     ),
     setting(
         "rollback_after",
         SPAN,
         "\"0s\"",
         "Simulates an operator rolling back the upgrade this long after the soak starts. 0s disables the rollback.",
-        OWN_CHOICE,
+        MANUAL_STEP_DEFAULTS_SOURCE,
     ),
     setting(
         "cancel_after",
@@ -97,43 +97,49 @@ static MANUAL_SETTINGS: [Setting; 8] = [
         "\"0s\"",
         "Simulates an operator rolling back the upgrade this long after the first drain starts. 0s disables the \
          rollback.",
-        OWN_CHOICE,
+        MANUAL_STEP_DEFAULTS_SOURCE,
     ),
 ];
 
-static CANARY_SETTINGS: [Setting; 8] = [
+static CANARY_POOL_SETTINGS: [Setting; 8] = [
     START,
     setting(
         "canary",
         Kind::IntOrPercent,
         "1",
         "Number of nodes in each node pool that are replaced first, as the canary. Percentages round up.",
-        OWN_CHOICE,
+        MANUAL_STEP_DEFAULTS_SOURCE,
     ),
-    setting("soak", SPAN, "\"30m\"", "Time for which the canary nodes run before the upgrade continues.", OWN_CHOICE),
+    setting(
+        "soak",
+        SPAN,
+        "\"30m\"",
+        "Time for which the canary nodes run before the upgrade continues.",
+        MANUAL_STEP_DEFAULTS_SOURCE,
+    ),
     setting(
         "apps_timeout",
         SPAN,
         "\"10m\"",
         "Maximum time for all workloads to become Ready, checked before and after the canary soak. The upgrade rolls \
          back if this is exceeded.",
-        OWN_CHOICE,
+        MANUAL_STEP_DEFAULTS_SOURCE,
     ),
     setting(
         "max_surge",
         Kind::IntOrPercent,
         "1",
         "Maximum number of extra nodes in a node pool while the non-canary nodes are replaced.",
-        OWN_CHOICE,
+        MANUAL_STEP_DEFAULTS_SOURCE,
     ),
     setting(
         "drain_timeout",
         SPAN,
         "\"15m\"",
         "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
-        OWN_CHOICE,
+        MANUAL_STEP_DEFAULTS_SOURCE,
     ),
-    FORCE,
+    DRAIN_FORCE_FLAG_SETTING,
     DELETE_EMPTYDIR_DATA,
 ];
 

@@ -7,7 +7,7 @@ use crate::strategy::actor::NotYet;
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::turn::Turn;
 
-pub(crate) const COMMAND_TIME: Setting = Setting {
+pub(crate) const COMMAND_STARTUP_TIME_SETTING: Setting = Setting {
     key: "command_time",
     about: "Startup time of each shell command, such as kubectl, until it sends its first request or signal. Covers \
             process start, loading the configuration, the TLS handshake and API discovery.",
@@ -18,7 +18,7 @@ pub(crate) const COMMAND_TIME: Setting = Setting {
          pkg/cmd, cli-runtime pkg/genericclioptions)",
 };
 
-pub(crate) const DRAIN_BY: Setting = Setting {
+pub(crate) const DRAIN_METHOD_SETTING: Setting = Setting {
     key: "drain_by",
     about: "How a node is drained: `command` runs one `kubectl drain`, which evicts all pods in parallel; `requests` \
             runs a script that evicts one pod at a time, with a separate command for each API request.",
@@ -28,7 +28,7 @@ pub(crate) const DRAIN_BY: Setting = Setting {
     source: "kubectl pkg/drain/drain.go, evictPods; a script can also call the Eviction API directly",
 };
 
-pub(crate) const RETRY_TIME: Setting = Setting {
+pub(crate) const EVICTION_RETRY_OVERHEAD_SETTING: Setting = Setting {
     key: "retry_time",
     about: "Extra time that a drain script takes before each retry of a rejected eviction, in addition to its retry \
             delay and `command_time`. Applies only with `drain_by = \"requests\"`.",
@@ -39,7 +39,7 @@ pub(crate) const RETRY_TIME: Setting = Setting {
              work between them",
 };
 
-pub(crate) const FORCE: Setting = Setting {
+pub(crate) const DRAIN_FORCE_FLAG_SETTING: Setting = Setting {
     key: "force",
     about: "Whether `kubectl drain` may remove pods that have no controller (--force). If false, draining a node with \
             such pods fails before any pod is evicted.",
@@ -65,9 +65,9 @@ pub(crate) const DELETE_EMPTYDIR_DATA: Setting = Setting {
 /// Tools that call the drain library set every flag, and a script that sends evictions itself applies no filters.
 pub fn typed_drain(values: &Values) -> Option<DrainSettings> {
     let has = |key| values.entry().settings.iter().any(|setting| setting.key == key);
-    let by_script = has(DRAIN_BY.key) && values.choice(DRAIN_BY.key) == "requests";
+    let by_script = has(DRAIN_METHOD_SETTING.key) && values.choice(DRAIN_METHOD_SETTING.key) == "requests";
     let typed = has(DELETE_EMPTYDIR_DATA.key) && !by_script && (!has("drain") || values.flag("drain"));
-    let (force, delete_emptydir_data) = (FORCE.key, DELETE_EMPTYDIR_DATA.key);
+    let (force, delete_emptydir_data) = (DRAIN_FORCE_FLAG_SETTING.key, DELETE_EMPTYDIR_DATA.key);
     typed.then(|| DrainSettings {
         force: values.flag(force),
         delete_emptydir_data: values.flag(delete_emptydir_data),

@@ -11,7 +11,7 @@ use crate::world::messages::fact::StepPhase;
 
 /// The `aks-rolling` strategy: AKS's default node pool upgrade.
 pub static AKS_ROLLING: StrategyEntry = StrategyEntry {
-    entry: &ROLLING_ENTRY,
+    entry: &AKS_ROLLING_CATALOG_ENTRY,
     build: |values| Box::new(Run::new(rolling_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: true,
@@ -19,13 +19,13 @@ pub static AKS_ROLLING: StrategyEntry = StrategyEntry {
 
 /// The `aks-blue-green` strategy, a preview feature of AKS.
 pub static AKS_BLUE_GREEN: StrategyEntry = StrategyEntry {
-    entry: &BLUE_GREEN_ENTRY,
+    entry: &AKS_BLUE_GREEN_CATALOG_ENTRY,
     build: |values| Box::new(Run::new(blue_green_plan(values))),
     target: Target::Needed,
     hides_etcd: true,
 };
 
-static ROLLING_ENTRY: Entry = Entry {
+static AKS_ROLLING_CATALOG_ENTRY: Entry = Entry {
     name: "aks-rolling",
     about: "AKS rolling upgrade: adds buffer (surge) nodes, then drains and reimages the old nodes in place.",
     details: "AKS rejects a rolling upgrade if any PodDisruptionBudget (PDB) has maxUnavailable = 0, unless \
@@ -38,11 +38,11 @@ static ROLLING_ENTRY: Entry = Entry {
          deleted.\n\nIf a drain times out, `undrainable_node_behavior` applies: Schedule stops the upgrade; Cordon \
          leaves the node cordoned, keeps a buffer node in its place and continues. Nodes that the cluster autoscaler \
          deletes during the upgrade are skipped.",
-    settings: &ROLLING_SETTINGS,
-    sources: ROLLING_SOURCES,
+    settings: &AKS_ROLLING_SETTINGS,
+    sources: AKS_ROLLING_UPGRADE_SOURCES,
 };
 
-static BLUE_GREEN_ENTRY: Entry = Entry {
+static AKS_BLUE_GREEN_CATALOG_ENTRY: Entry = Entry {
     name: "aks-blue-green",
     about: "AKS blue-green upgrade: doubles each node pool and drains the old nodes in batches. You can roll back \
             until the final soak ends.",
@@ -54,12 +54,12 @@ static BLUE_GREEN_ENTRY: Entry = Entry {
               operator who aborts and rolls back during the final soak; `cancel_after` does the same during the \
               drains. A rollback uncordons the blue nodes, then cordons, drains and deletes the green nodes. \
               rollproof simulates green nodes as new members of the same node pool.",
-    settings: &BLUE_GREEN_SETTINGS,
-    sources: &[BLUE_GREEN_DOC, PDB_CHECK_SOURCE],
+    settings: &AKS_BLUE_GREEN_SETTINGS,
+    sources: &[AKS_BLUE_GREEN_DOC_SOURCE, PDB_CHECK_SOURCE],
 };
 
-const ROLLING_SOURCES: &[&str] = &[
-    ROLLING_DOC,
+const AKS_ROLLING_UPGRADE_SOURCES: &[&str] = &[
+    AKS_ROLLING_UPGRADE_DOC_SOURCE,
     "AKS documentation, upgrade-conceptual, upgrade-options",
     "Azure/AKS issues 4818 (no capacity for surge nodes), 5340 (cluster autoscaler during an upgrade)",
     PDB_CHECK_SOURCE,
@@ -68,11 +68,11 @@ const ROLLING_SOURCES: &[&str] = &[
 const PDB_CHECK_SOURCE: &str = "AKS troubleshooting, \"UnsatisfiablePDB\"";
 /// From this version on, AKS falls back to a single buffer node if it lacks capacity for more. Source: AKS
 /// documentation, upgrade-aks-node-pools-rolling, "Customize node surge".
-const SURGE_FALLBACK_SINCE: Version = Version::new(1, 35, 0);
-const ROLLING_DOC: &str = "AKS documentation, upgrade-aks-node-pools-rolling";
-const BLUE_GREEN_DOC: &str = "AKS documentation, blue-green-node-pool-upgrade";
+const SURGE_FALLBACK_MIN_VERSION: Version = Version::new(1, 35, 0);
+const AKS_ROLLING_UPGRADE_DOC_SOURCE: &str = "AKS documentation, upgrade-aks-node-pools-rolling";
+const AKS_BLUE_GREEN_DOC_SOURCE: &str = "AKS documentation, blue-green-node-pool-upgrade";
 
-static ROLLING_SETTINGS: [Setting; 9] = SHARED_ROLLING_SETTINGS;
+static AKS_ROLLING_SETTINGS: [Setting; 9] = SHARED_ROLLING_SETTINGS;
 /// Settings of a rolling upgrade, shared with `aks-auto-upgrade`.
 pub(in crate::strategy) const SHARED_ROLLING_SETTINGS: [Setting; 9] = [
     START,
@@ -82,7 +82,7 @@ pub(in crate::strategy) const SHARED_ROLLING_SETTINGS: [Setting; 9] = [
         "1",
         "Number of buffer nodes added to a node pool, and of nodes drained at a time (--max-surge). Use 0 only \
          together with `max_unavailable`. Newer AKS API versions show \"10%\".",
-        ROLLING_DOC,
+        AKS_ROLLING_UPGRADE_DOC_SOURCE,
     ),
     setting(
         "max_unavailable",
@@ -90,21 +90,21 @@ pub(in crate::strategy) const SHARED_ROLLING_SETTINGS: [Setting; 9] = [
         "0",
         "Number of nodes drained and reimaged at a time when `max_surge` is 0 (--max-unavailable). Percentages round \
          up.",
-        ROLLING_DOC,
+        AKS_ROLLING_UPGRADE_DOC_SOURCE,
     ),
     setting(
         "drain_timeout",
         Kind::Duration { min: Span::mins(5), max: Span::mins(24 * 60) },
         "\"30m\"",
         "Maximum time to drain one node (--drain-timeout).",
-        ROLLING_DOC,
+        AKS_ROLLING_UPGRADE_DOC_SOURCE,
     ),
     setting(
         "node_soak_duration",
         Kind::Duration { min: Span::ZERO, max: Span::mins(30) },
         "\"0s\"",
         "Time to wait after draining a node before reimaging it (--node-soak-duration).",
-        ROLLING_DOC,
+        AKS_ROLLING_UPGRADE_DOC_SOURCE,
     ),
     setting(
         "undrainable_node_behavior",
@@ -138,35 +138,35 @@ pub(in crate::strategy) const SHARED_ROLLING_SETTINGS: [Setting; 9] = [
     ),
 ];
 
-static BLUE_GREEN_SETTINGS: [Setting; 7] = [
+static AKS_BLUE_GREEN_SETTINGS: [Setting; 7] = [
     START,
     setting(
         "drain_batch_size",
         Kind::IntOrPercent,
         "\"10%\"",
         "Number of old (blue) nodes drained in each batch (--drain-batch-size). Percentages round up.",
-        BLUE_GREEN_DOC,
+        AKS_BLUE_GREEN_DOC_SOURCE,
     ),
     setting(
         "drain_timeout",
         Kind::Duration { min: Span::mins(1), max: Span::mins(1440) },
         "\"30m\"",
         "Maximum time to drain one node before the upgrade fails.",
-        BLUE_GREEN_DOC,
+        AKS_BLUE_GREEN_DOC_SOURCE,
     ),
     setting(
         "batch_soak_duration",
         Kind::Duration { min: Span::ZERO, max: Span::mins(1440) },
         "\"15m\"",
         "Time to wait after draining each batch of nodes (--batch-soak-duration).",
-        BLUE_GREEN_DOC,
+        AKS_BLUE_GREEN_DOC_SOURCE,
     ),
     setting(
         "final_soak_duration",
         Kind::Duration { min: Span::ZERO, max: Span::mins(10_080) },
         "\"1h\"",
         "Time to wait after the last batch before deleting the old (blue) nodes (--final-soak-duration).",
-        BLUE_GREEN_DOC,
+        AKS_BLUE_GREEN_DOC_SOURCE,
     ),
     setting(
         "rollback_after",
@@ -213,7 +213,7 @@ pub(in crate::strategy) fn rolling_upgrade_plan(values: &Values) -> Plan {
     let leaves = vec![Step::Cordon, drain, Step::Transition(Transition::Retire)];
     let pools = Stage {
         surge: buffers.then_some(Surge { by: SurgeBy::UpTo(most), until }),
-        scarce: Scarce::OneFrom(SURGE_FALLBACK_SINCE),
+        scarce: Scarce::OneFrom(SURGE_FALLBACK_MIN_VERSION),
         together: true,
         skips_gone: true,
         finish: if buffers { vec![Finish::RemoveExtras(leaves)] } else { Vec::new() },

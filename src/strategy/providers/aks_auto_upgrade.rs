@@ -8,13 +8,13 @@ use crate::strategy::machinery::*;
 
 /// The `aks-auto-upgrade` strategy.
 pub static AKS_AUTO_UPGRADE: StrategyEntry = StrategyEntry {
-    entry: &ENTRY,
+    entry: &AKS_AUTO_UPGRADE_CATALOG_ENTRY,
     build: |values| Box::new(Run::new(build_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: true,
 };
 
-static ENTRY: Entry = Entry {
+static AKS_AUTO_UPGRADE_CATALOG_ENTRY: Entry = Entry {
     name: "aks-auto-upgrade",
     about: "AKS auto-upgrade channels: like aks-rolling, but upgrades one node pool at a time and starts in the \
             maintenance window.",
@@ -22,18 +22,23 @@ static ENTRY: Entry = Entry {
               and then each node pool in turn. They differ only in the version they select, which rollproof takes \
               from the scenario. The node-image channel reimages only the nodes. If the maintenance window closes \
               while a node pool is being upgraded, that pool is finished.",
-    settings: &SETTINGS,
-    sources: &[CHANNELS_DOC, MAINTENANCE_DOC, "AKS documentation, upgrade-aks-node-pools-rolling"],
+    settings: &AKS_AUTO_UPGRADE_SETTINGS,
+    sources: &[
+        AKS_UPGRADE_CHANNELS_DOC_SOURCE,
+        AKS_PLANNED_MAINTENANCE_DOC_SOURCE,
+        "AKS documentation, upgrade-aks-node-pools-rolling",
+    ],
 };
 
-const CHANNELS_DOC: &str = "AKS documentation, auto-upgrade-cluster";
-const MAINTENANCE_DOC: &str = "AKS documentation, planned-maintenance: aksManagedAutoUpgradeSchedule, best effort only";
+const AKS_UPGRADE_CHANNELS_DOC_SOURCE: &str = "AKS documentation, auto-upgrade-cluster";
+const AKS_PLANNED_MAINTENANCE_DOC_SOURCE: &str =
+    "AKS documentation, planned-maintenance: aksManagedAutoUpgradeSchedule, best effort only";
 
-static SETTINGS: [Setting; 12] = setting_definitions();
+static AKS_AUTO_UPGRADE_SETTINGS: [Setting; 12] = setting_definitions();
 
 const fn setting_definitions() -> [Setting; 12] {
     let [start, surge, unavailable, drain, soak, undrainable, blocked, force, node] = SHARED_ROLLING_SETTINGS;
-    const TIME_OF_DAY: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+    const TIME_OF_DAY_SETTING_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
     [
         start,
         setting(
@@ -42,21 +47,21 @@ const fn setting_definitions() -> [Setting; 12] {
             "\"stable\"",
             "AKS auto-upgrade channel: patch, stable and rapid upgrade the whole cluster; node-image updates only \
              the node images.",
-            CHANNELS_DOC,
+            AKS_UPGRADE_CHANNELS_DOC_SOURCE,
         ),
         setting(
             "window_opens",
-            TIME_OF_DAY,
+            TIME_OF_DAY_SETTING_KIND,
             "\"0s\"",
             "Time of day at which the maintenance window opens. The simulation starts at midnight.",
-            MAINTENANCE_DOC,
+            AKS_PLANNED_MAINTENANCE_DOC_SOURCE,
         ),
         setting(
             "window_lasts",
-            TIME_OF_DAY,
+            TIME_OF_DAY_SETTING_KIND,
             "\"4h\"",
             "Length of the daily maintenance window. 0s allows upgrades at any time.",
-            MAINTENANCE_DOC,
+            AKS_PLANNED_MAINTENANCE_DOC_SOURCE,
         ),
         surge,
         unavailable,

@@ -1,7 +1,9 @@
 //! Amazon EKS Auto Mode: a control-plane upgrade followed by AWS-managed Karpenter drift.
 
 use super::eks_managed::{CONTROL_PLANE_TIMEOUT, NODE_UPDATE_DELAY};
-use super::karpenter_drift::{COMMAND_TIMEOUT, DISRUPTION_BUDGET, DriftSettings, drift_replacement_stage};
+use super::karpenter_drift::{
+    DriftSettings, NODE_DISRUPTION_BUDGET_SETTING, REPLACEMENT_TIMEOUT_SETTING, drift_replacement_stage,
+};
 use crate::base::Span;
 use crate::config::{Entry, Setting, Values};
 use crate::strategy::entry::{StrategyEntry, Target};
@@ -11,13 +13,13 @@ use crate::strategy::start::START;
 
 /// The `eks-auto` strategy.
 pub static EKS_AUTO: StrategyEntry = StrategyEntry {
-    entry: &ENTRY,
+    entry: &EKS_AUTO_MODE_CATALOG_ENTRY,
     build: |values| Box::new(build_actor(values)),
     target: Target::Needed,
     hides_etcd: true,
 };
 
-static ENTRY: Entry = Entry {
+static EKS_AUTO_MODE_CATALOG_ENTRY: Entry = Entry {
     name: "eks-auto",
     about: "EKS Auto Mode: replaces drifted nodes after the control-plane upgrade. PodDisruptionBudgets can delay a \
             node's removal by at most 24 hours by default.",
@@ -27,36 +29,36 @@ static ENTRY: Entry = Entry {
          terminationGracePeriod, so a node is replaced even if a PodDisruptionBudget blocks eviction of one of its \
          pods. That pod is deleted early enough for its own termination grace period to end with the node's. The \
          maximum node lifetime of 21 days has no effect during an upgrade.",
-    settings: &SETTINGS,
+    settings: &EKS_AUTO_MODE_SETTINGS,
     sources: &[
         "EKS user guide, \"Update existing cluster to new Kubernetes version\", considerations for Auto Mode",
-        NODE_POOL_DOC,
+        EKS_NODE_POOL_DOC_SOURCE,
         "karpenter pkg/controllers/disruption/types.go: NewCandidate",
     ],
 };
 
-const NODE_POOL_DOC: &str = "EKS user guide, \"Create a node pool for EKS Auto Mode\"";
+const EKS_NODE_POOL_DOC_SOURCE: &str = "EKS user guide, \"Create a node pool for EKS Auto Mode\"";
 
-static SETTINGS: [Setting; 5] = [
+static EKS_AUTO_MODE_SETTINGS: [Setting; 5] = [
     START,
-    DISRUPTION_BUDGET,
+    NODE_DISRUPTION_BUDGET_SETTING,
     setting(
         "termination_grace_period",
         SPAN,
         "\"24h\"",
         "Maximum time from a node's deletion until its pods are removed regardless of PodDisruptionBudgets (NodePool \
          terminationGracePeriod). 0s means unset; Auto Mode's built-in NodePools always set it.",
-        NODE_POOL_DOC,
+        EKS_NODE_POOL_DOC_SOURCE,
     ),
-    COMMAND_TIMEOUT,
+    REPLACEMENT_TIMEOUT_SETTING,
     CONTROL_PLANE_TIMEOUT,
 ];
 
 pub(in crate::strategy) fn build_actor(values: &Values) -> Run {
     let drift = DriftSettings {
-        pace: Pace::Budget { most: Amount::up(values.int_or_percent("budget")), during: None },
-        grace: unless_zero(values, "termination_grace_period"),
-        command_timeout: values.span("command_timeout"),
+        concurrency: Pace::Budget { most: Amount::up(values.int_or_percent("budget")), during: None },
+        termination_grace_period: unless_zero(values, "termination_grace_period"),
+        replacement_timeout: values.span("command_timeout"),
     };
     let masters = reverting_control_plane(values.span("control_plane_timeout").max(Span::secs(1)));
     let pools = Stage { delay: NODE_UPDATE_DELAY, ..drift_replacement_stage(&drift) };

@@ -11,7 +11,7 @@ use crate::world::messages::fact::StepPhase;
 
 /// The `eks-managed` strategy: managed node groups with `updateStrategy: DEFAULT`.
 pub static EKS_MANAGED: StrategyEntry = StrategyEntry {
-    entry: &DEFAULT_ENTRY,
+    entry: &EKS_MANAGED_CATALOG_ENTRY,
     build: |values| Box::new(Run::new(build_upgrade_plan(values, true))),
     target: Target::Needed,
     hides_etcd: true,
@@ -19,7 +19,7 @@ pub static EKS_MANAGED: StrategyEntry = StrategyEntry {
 
 /// The `eks-managed-minimal` strategy: managed node groups with `updateStrategy: MINIMAL`.
 pub static EKS_MANAGED_MINIMAL: StrategyEntry = StrategyEntry {
-    entry: &MINIMAL_ENTRY,
+    entry: &EKS_MANAGED_MINIMAL_CATALOG_ENTRY,
     build: |values| Box::new(Run::new(build_upgrade_plan(values, false))),
     target: Target::Needed,
     hides_etcd: true,
@@ -29,7 +29,7 @@ pub static EKS_MANAGED_MINIMAL: StrategyEntry = StrategyEntry {
 /// separately. Estimate.
 pub(in crate::strategy) const NODE_UPDATE_DELAY: Span = Span::mins(1);
 
-static DEFAULT_ENTRY: Entry = Entry {
+static EKS_MANAGED_CATALOG_ENTRY: Entry = Entry {
     name: "eks-managed",
     about: "EKS managed node groups: adds nodes, cordons all old nodes at once, then drains them. The update fails if \
             a drain exceeds 15 minutes.",
@@ -51,11 +51,11 @@ static DEFAULT_ENTRY: Entry = Entry {
               these nodes is excluded from load balancers, drained for at most 15 minutes, and terminated a minute \
               later even if PodDisruptionBudgets still block evictions. Zone rebalancing may also remove a node, \
               after draining it. Nodes are not rolled back after a failed update.",
-    settings: &SETTINGS,
-    sources: SOURCES,
+    settings: &EKS_MANAGED_SETTINGS,
+    sources: EKS_MANAGED_UPDATE_SOURCES,
 };
 
-static MINIMAL_ENTRY: Entry = Entry {
+static EKS_MANAGED_MINIMAL_CATALOG_ENTRY: Entry = Entry {
     name: "eks-managed-minimal",
     about: "EKS managed node groups with updateStrategy MINIMAL: terminates old nodes before launching replacements, \
             and adds no extra nodes.",
@@ -63,24 +63,26 @@ static MINIMAL_ENTRY: Entry = Entry {
               not grow. EKS cordons, drains and terminates `max_unavailable` nodes at a time, and the group launches \
               their replacements. rollproof does not wait for a replacement to become Ready before draining the next \
               node, because the EKS API reference does not guarantee that EKS does.",
-    settings: &SETTINGS,
-    sources: SOURCES,
+    settings: &EKS_MANAGED_SETTINGS,
+    sources: EKS_MANAGED_UPDATE_SOURCES,
 };
 
-const SOURCES: &[&str] = &[
+const EKS_MANAGED_UPDATE_SOURCES: &[&str] = &[
     "EKS user guide, \"Understand each phase of node updates\"",
     "EKS user guide, \"Simplify node lifecycle with managed node groups\"",
     "EKS API reference, NodegroupUpdateConfig",
     "EKS user guide, \"Update existing cluster to new Kubernetes version\"",
     "focaaby/ironman-eks-example, docs/example/ch11: audit log showing that a node is labelled before its node group \
      terminates it",
-    LABEL_REPORT,
-    PACE_REPORTS,
+    OBSERVED_UPDATE_ORDER_SOURCE,
+    OBSERVED_UPDATE_DURATION_SOURCE,
 ];
-const LABEL_REPORT: &str = "aws/containers-roadmap issue 2748 (order of operations observed in an update to 1.32)";
-const PACE_REPORTS: &str = "aws/containers-roadmap issues 1560 and 1619 (duration of an update and of its scale-in)";
-const API_DOC: &str = "EKS API reference, NodegroupUpdateConfig";
-const USER_GUIDE: &str = "EKS user guide, \"Understand each phase of node updates\"";
+const OBSERVED_UPDATE_ORDER_SOURCE: &str =
+    "aws/containers-roadmap issue 2748 (order of operations observed in an update to 1.32)";
+const OBSERVED_UPDATE_DURATION_SOURCE: &str =
+    "aws/containers-roadmap issues 1560 and 1619 (duration of an update and of its scale-in)";
+const EKS_API_REFERENCE_SOURCE: &str = "EKS API reference, NodegroupUpdateConfig";
+const EKS_USER_GUIDE_SOURCE: &str = "EKS user guide, \"Understand each phase of node updates\"";
 
 pub(in crate::strategy) const CONTROL_PLANE_TIMEOUT: Setting = setting(
     "control_plane_timeout",
@@ -91,7 +93,7 @@ pub(in crate::strategy) const CONTROL_PLANE_TIMEOUT: Setting = setting(
      cluster\", describes the health check but gives no timeout",
 );
 
-static SETTINGS: [Setting; 9] = [
+static EKS_MANAGED_SETTINGS: [Setting; 9] = [
     START,
     setting(
         "max_unavailable",
@@ -99,7 +101,7 @@ static SETTINGS: [Setting; 9] = [
         "1",
         "Number of nodes in a node group drained at a time (maxUnavailable or maxUnavailablePercentage). EKS allows \
          from 1 to 100.",
-        API_DOC,
+        EKS_API_REFERENCE_SOURCE,
     ),
     setting(
         "force",
@@ -107,7 +109,7 @@ static SETTINGS: [Setting; 9] = [
         "false",
         "Whether EKS deletes pods that a PodDisruptionBudget prevents it from evicting, instead of failing the \
          update (--force).",
-        USER_GUIDE,
+        EKS_USER_GUIDE_SOURCE,
     ),
     CONTROL_PLANE_TIMEOUT,
     setting(
@@ -115,14 +117,14 @@ static SETTINGS: [Setting; 9] = [
         SPAN,
         "\"15m\"",
         "Maximum time to evict all pods from one node. Not configurable in EKS.",
-        USER_GUIDE,
+        EKS_USER_GUIDE_SOURCE,
     ),
     setting(
         "post_drain_wait",
         SPAN,
         "\"60s\"",
         "Time to wait after a drain for load balancers to deregister the node. Not configurable in EKS.",
-        USER_GUIDE,
+        EKS_USER_GUIDE_SOURCE,
     ),
     setting(
         "exclude_from_load_balancers",
@@ -130,7 +132,7 @@ static SETTINGS: [Setting; 9] = [
         "\"after-drain\"",
         "When an old node gets the label that excludes it from load balancers: after its own drain, as observed, or \
          when it is cordoned, as the user guide says. Not configurable in EKS.",
-        LABEL_REPORT,
+        OBSERVED_UPDATE_ORDER_SOURCE,
     ),
     setting(
         "scale_in_delay",

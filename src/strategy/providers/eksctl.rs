@@ -11,13 +11,13 @@ use crate::strategy::start::START;
 
 /// The `eksctl` strategy.
 pub static EKSCTL: StrategyEntry = StrategyEntry {
-    entry: &ENTRY,
+    entry: &EKSCTL_CATALOG_ENTRY,
     build: |values| Box::new(build_actor(values)),
     target: Target::Needed,
     hides_etcd: true,
 };
 
-static ENTRY: Entry = Entry {
+static EKSCTL_CATALOG_ENTRY: Entry = Entry {
     name: "eksctl",
     about: "eksctl with unmanaged node groups: creates a new group, then cordons, drains and deletes the old one.",
     details: "`eksctl upgrade cluster` upgrades the managed control plane, as in eks-managed. Then, for each node \
@@ -26,40 +26,40 @@ static ENTRY: Entry = Entry {
               times out, the command fails and the old nodes stay cordoned.\n\n\
               The new nodes belong to the same node pool, but zone rebalancing does not weigh the two groups against \
               each other. For managed node groups, which EKS upgrades itself, see eks-managed.",
-    settings: &SETTINGS,
-    sources: &["EKS user guide, eksctl, \"Unmanaged nodegroups\"", DRAIN_SOURCE, FLAGS_SOURCE],
+    settings: &EKSCTL_SETTINGS,
+    sources: &["EKS user guide, eksctl, \"Unmanaged nodegroups\"", EKSCTL_DRAIN_SOURCE, EKSCTL_FLAGS_SOURCE],
 };
 
-const DRAIN_SOURCE: &str = "eksctl-io/eksctl pkg/drain/nodegroup.go";
-const FLAGS_SOURCE: &str = "eksctl-io/eksctl pkg/ctl/delete/nodegroup.go";
+const EKSCTL_DRAIN_SOURCE: &str = "eksctl-io/eksctl pkg/drain/nodegroup.go";
+const EKSCTL_FLAGS_SOURCE: &str = "eksctl-io/eksctl pkg/ctl/delete/nodegroup.go";
 /// Interval between retries of a blocked eviction. Source: eksctl-io/eksctl pkg/ctl/delete/nodegroup.go,
 /// --pod-eviction-wait-period.
-const EVICTION_RETRY: Span = Span::secs(10);
+const EVICTION_RETRY_INTERVAL: Span = Span::secs(10);
 
-static SETTINGS: [Setting; 6] = [
+static EKSCTL_SETTINGS: [Setting; 6] = [
     START,
     CONTROL_PLANE_TIMEOUT,
-    count("parallel", (1, 25), "1", "nodes", "Number of nodes drained at a time (--parallel).", FLAGS_SOURCE),
+    count("parallel", (1, 25), "1", "nodes", "Number of nodes drained at a time (--parallel).", EKSCTL_FLAGS_SOURCE),
     setting(
         "drain_timeout",
         SPAN,
         "\"25m\"",
         "Maximum time to drain a whole node group before the command fails (--timeout).",
-        DRAIN_SOURCE,
+        EKSCTL_DRAIN_SOURCE,
     ),
     setting(
         "max_grace_period",
         SPAN,
         "\"10m\"",
         "Upper limit on the termination grace period of drained pods (--max-grace-period).",
-        FLAGS_SOURCE,
+        EKSCTL_FLAGS_SOURCE,
     ),
     setting(
         "disable_eviction",
         Kind::Bool,
         "false",
         "Whether pods are deleted instead of evicted, which bypasses PodDisruptionBudgets (--disable-eviction).",
-        FLAGS_SOURCE,
+        EKSCTL_FLAGS_SOURCE,
     ),
 ];
 
@@ -69,7 +69,7 @@ pub(in crate::strategy) fn build_actor(values: &Values) -> Run {
 
 fn build_upgrade_plan(values: &Values) -> Plan {
     let how = DrainSettings {
-        retry: EVICTION_RETRY,
+        retry: EVICTION_RETRY_INTERVAL,
         timeout: Some(values.span("drain_timeout")),
         grace_max: Some(values.span("max_grace_period")),
         past_budgets: values.flag("disable_eviction"),

@@ -10,25 +10,25 @@ use crate::strategy::start::START;
 
 /// The `gardener-mcm` strategy.
 pub static GARDENER_MCM: StrategyEntry = StrategyEntry {
-    entry: &ENTRY,
+    entry: &GARDENER_MCM_CATALOG_ENTRY,
     build: |values| Box::new(Run::new(build_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: true,
 };
 
 /// Interval between retries of a blocked eviction. Source: machine-controller-manager pkg/util/provider/drain/drain.go.
-const EVICTION_RETRY: Span = Span::secs(20);
+const EVICTION_RETRY_INTERVAL: Span = Span::secs(20);
 /// Timeout of a forced drain. Source: machine-controller-manager pkg/util/provider/drain/drain.go.
 const FORCED_DRAIN_TIMEOUT: Span = Span::mins(1);
 /// Delay before a failed reconcile is retried. Source: machine-controller-manager pkg/util/provider/machineutils,
 /// ShortRetry.
-const RECONCILE_RETRY: Span = Span::secs(5);
+const RECONCILE_RETRY_DELAY: Span = Span::secs(5);
 
 /// Maximum delay before a node's agent applies a new configuration; each node has a different delay. Source:
 /// gardener/gardener pkg/apis/config/resourcemanager/v1alpha1/defaults.go, NodeAgentReconciliationDelay: MaxDelay.
-const MAX_AGENT_DELAY: Span = Span::mins(5);
+const MAX_NODE_AGENT_RECONCILE_DELAY: Span = Span::mins(5);
 
-static ENTRY: Entry = Entry {
+static GARDENER_MCM_CATALOG_ENTRY: Entry = Entry {
     name: "gardener-mcm",
     about: "Gardener: rolls all worker pools in parallel, adding new nodes first. Pods that are not evicted within two \
             hours are force-deleted.",
@@ -41,49 +41,50 @@ static ENTRY: Entry = Entry {
          remaining pods are deleted with a grace period of 0, bypassing PodDisruptionBudgets. The drain does not \
          wait for their preStop hooks, and up to Kubernetes 1.21 the hooks do not run.\n\nNot simulated: Gardener \
          evicts pods with volumes one at a time; rollproof evicts them like any other pod.",
-    settings: &SETTINGS,
+    settings: &GARDENER_MCM_SETTINGS,
     sources: &[
         "gardener/machine-controller-manager pkg/util/provider/drain/drain.go",
         "gardener/machine-controller-manager pkg/controller/deployment_rolling.go",
         "gardener/machine-controller-manager pkg/util/provider/app/options/options.go",
         "gardener/gardener pkg/component/nodemanagement/machinecontrollermanager/provider.go",
-        UPDATES_DOC,
+        GARDENER_SHOOT_UPDATES_DOC_SOURCE,
     ],
 };
 
-const UPDATES_DOC: &str = "gardener/gardener docs/usage/shoot-operations/shoot_updates.md";
-const OPTIONS_SOURCE: &str = "gardener/machine-controller-manager pkg/util/provider/app/options/options.go";
-const WORKER_API_DOC: &str = "Gardener API, Worker.maxSurge and maxUnavailable";
+const GARDENER_SHOOT_UPDATES_DOC_SOURCE: &str = "gardener/gardener docs/usage/shoot-operations/shoot_updates.md";
+const MACHINE_CONTROLLER_OPTIONS_SOURCE: &str =
+    "gardener/machine-controller-manager pkg/util/provider/app/options/options.go";
+const GARDENER_WORKER_API_DOC_SOURCE: &str = "Gardener API, Worker.maxSurge and maxUnavailable";
 
-static SETTINGS: [Setting; 6] = [
+static GARDENER_MCM_SETTINGS: [Setting; 6] = [
     START,
     setting(
         "max_surge",
         Kind::IntOrPercent,
         "1",
         "Maximum number of extra Machines in a worker pool during the rollout (maxSurge).",
-        WORKER_API_DOC,
+        GARDENER_WORKER_API_DOC_SOURCE,
     ),
     setting(
         "max_unavailable",
         Kind::IntOrPercent,
         "0",
         "Maximum number of Machines in a worker pool that may be unavailable during the rollout (maxUnavailable).",
-        WORKER_API_DOC,
+        GARDENER_WORKER_API_DOC_SOURCE,
     ),
     setting(
         "machine_creation_timeout",
         SPAN,
         "\"20m\"",
         "Maximum time for a new Machine to become Ready before it is replaced (machineCreationTimeout).",
-        OPTIONS_SOURCE,
+        MACHINE_CONTROLLER_OPTIONS_SOURCE,
     ),
     setting(
         "machine_drain_timeout",
         SPAN,
         "\"2h\"",
         "Maximum time to drain a node before its remaining pods are force-deleted (machineDrainTimeout).",
-        OPTIONS_SOURCE,
+        MACHINE_CONTROLLER_OPTIONS_SOURCE,
     ),
     count(
         "max_evict_retries",
@@ -92,7 +93,7 @@ static SETTINGS: [Setting; 6] = [
         "retries",
         "Number of times a rejected eviction is retried, 20 s apart, before the pod is force-deleted \
          (maxEvictRetries).",
-        OPTIONS_SOURCE,
+        MACHINE_CONTROLLER_OPTIONS_SOURCE,
     ),
 ];
 
@@ -100,9 +101,9 @@ pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
     let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
     let ready = node_ready(WATCHES).within(values.span("machine_creation_timeout")).provisions();
     let how = DrainSettings {
-        retry: EVICTION_RETRY,
+        retry: EVICTION_RETRY_INTERVAL,
         timeout: Some(values.span("machine_drain_timeout")),
-        bypass: Some(Bypass::After(EVICTION_RETRY * values.count("max_evict_retries"))),
+        bypass: Some(Bypass::After(EVICTION_RETRY_INTERVAL * values.count("max_evict_retries"))),
         // machine-controller-manager's `deletePod` sets gracePeriodSeconds = 0.
         forced_grace: Some(Span::ZERO),
         ..DrainSettings::new()
@@ -120,15 +121,15 @@ pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
         skips_gone: true,
         premark: Premark::SoftTaint,
         pace: surge_and(surge, unavailable),
-        on_error: OnError::retries(RECONCILE_RETRY),
+        on_error: OnError::retries(RECONCILE_RETRY_DELAY),
         ..Stage::of("worker pools", Groups::Workers, steps)
     };
     let agents = vec![Step::Transition(Transition::Kubelet), Step::Gate(node_ready(WATCHES))];
     let patches = Stage {
         select: Select::OlderPatch,
         skips_gone: true,
-        pace: Pace::Lock { capacity: u32::MAX, period: MAX_AGENT_DELAY, ttl: None },
-        on_error: OnError::retries(RECONCILE_RETRY),
+        pace: Pace::Lock { capacity: u32::MAX, period: MAX_NODE_AGENT_RECONCILE_DELAY, ttl: None },
+        on_error: OnError::retries(RECONCILE_RETRY_DELAY),
         ..Stage::of("kubelets", Groups::WorkersAsOne, agents)
     };
     Plan::of(values.span("start"), vec![managed_control_plane(), patches, pools])

@@ -1,6 +1,8 @@
 //! Google Kubernetes Engine in Autopilot mode: surge upgrades whose settings GKE chooses.
 
-use super::gke_surge::{DRAIN_LIMIT, LB_EXCLUSION_SOURCE, MAINTENANCE_DOC, error_policy};
+use super::gke_surge::{
+    DRAIN_TIME_LIMIT_SETTING, GKE_MAINTENANCE_WINDOW_DOC_SOURCE, LB_EXCLUSION_SOURCE, gke_error_policy,
+};
 use crate::base::{IntOrPercent, Span};
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::checks::annotations::HonoredAnnotations;
@@ -12,13 +14,13 @@ use crate::strategy::start::START;
 
 /// The `gke-autopilot` strategy.
 pub static GKE_AUTOPILOT: StrategyEntry = StrategyEntry {
-    entry: &ENTRY,
+    entry: &GKE_AUTOPILOT_CATALOG_ENTRY,
     build: |values| Box::new(build_actor(values)),
     target: Target::Needed,
     hides_etcd: true,
 };
 
-static ENTRY: Entry = Entry {
+static GKE_AUTOPILOT_CATALOG_ENTRY: Entry = Entry {
     name: "gke-autopilot",
     about: "GKE Autopilot: surge-upgrades up to 20 nodes of a group at a time. Respects PodDisruptionBudgets for one \
             hour and grace periods for ten minutes.",
@@ -28,17 +30,17 @@ static ENTRY: Entry = Entry {
               drained and deleted.\n\nA pod's termination grace period is capped at ten minutes, or 25 seconds on \
               Spot nodes. Pods that a PodDisruptionBudget still protects after one hour are deleted. GKE decides how \
               many nodes to upgrade at a time, up to 20; rollproof uses `nodes_at_once`. Nothing is rolled back.",
-    settings: &SETTINGS,
-    sources: &[DOC, LB_EXCLUSION_SOURCE],
+    settings: &GKE_AUTOPILOT_SETTINGS,
+    sources: &[AUTOPILOT_UPGRADES_DOC_SOURCE, LB_EXCLUSION_SOURCE],
 };
 
-const DOC: &str = "GKE documentation, \"Autopilot cluster upgrades\"";
+const AUTOPILOT_UPGRADES_DOC_SOURCE: &str = "GKE documentation, \"Autopilot cluster upgrades\"";
 /// Maximum termination grace period during an upgrade. Source: GKE documentation, "Autopilot cluster upgrades".
 const MAX_GRACE_PERIOD: Span = Span::mins(10);
 /// Maximum termination grace period on a Spot node. Source: GKE documentation, "Autopilot cluster upgrades".
 const MAX_SPOT_GRACE_PERIOD: Span = Span::secs(25);
 
-static SETTINGS: [Setting; 6] = [
+static GKE_AUTOPILOT_SETTINGS: [Setting; 6] = [
     START,
     count(
         "nodes_at_once",
@@ -46,18 +48,18 @@ static SETTINGS: [Setting; 6] = [
         "20",
         "nodes",
         "Maximum number of nodes in a node group that GKE upgrades at a time.",
-        DOC,
+        AUTOPILOT_UPGRADES_DOC_SOURCE,
     ),
     setting(
         "spot",
         Kind::Bool,
         "false",
         "Whether the nodes are Spot VMs, which caps each pod's termination grace period at 25 s.",
-        DOC,
+        AUTOPILOT_UPGRADES_DOC_SOURCE,
     ),
-    DRAIN_LIMIT,
-    window_opens("maintenance_window_start", MAINTENANCE_DOC),
-    window_lasts("maintenance_window_duration", MAINTENANCE_DOC),
+    DRAIN_TIME_LIMIT_SETTING,
+    window_opens("maintenance_window_start", GKE_MAINTENANCE_WINDOW_DOC_SOURCE),
+    window_lasts("maintenance_window_duration", GKE_MAINTENANCE_WINDOW_DOC_SOURCE),
 ];
 
 pub(in crate::strategy) fn build_actor(values: &Values) -> Run {
@@ -80,10 +82,10 @@ pub(in crate::strategy) fn build_actor(values: &Values) -> Run {
         order: Order::Random,
         pace: surge_and(at_once, IntOrPercent::Int(0)),
         skips_gone: true,
-        on_error: error_policy(),
+        on_error: gke_error_policy(),
         ..Stage::of("node groups", Groups::Workers, steps)
     };
     let window = daily_window(values, "maintenance_window_start", "maintenance_window_duration", false);
     let plan = Plan { window, ..Plan::of(values.span("start"), vec![managed_control_plane(), workers]) };
-    Run::new(plan).honoring_annotations(HonoredAnnotations::Autopilot)
+    Run::new(plan).honoring_annotations(HonoredAnnotations::GkeAutopilot)
 }

@@ -1,6 +1,8 @@
 //! Google Kubernetes Engine: blue-green upgrades of node pools.
 
-use super::gke_surge::{DRAIN_LIMIT, LB_EXCLUSION_SOURCE, MAINTENANCE_DOC, error_policy};
+use super::gke_surge::{
+    DRAIN_TIME_LIMIT_SETTING, GKE_MAINTENANCE_WINDOW_DOC_SOURCE, LB_EXCLUSION_SOURCE, gke_error_policy,
+};
 use crate::base::IntOrPercent;
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::drain::DrainSettings;
@@ -11,13 +13,13 @@ use crate::strategy::start::START;
 
 /// The `gke-blue-green` strategy.
 pub static GKE_BLUE_GREEN: StrategyEntry = StrategyEntry {
-    entry: &ENTRY,
+    entry: &GKE_BLUE_GREEN_CATALOG_ENTRY,
     build: |values| Box::new(Run::new(build_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: true,
 };
 
-static ENTRY: Entry = Entry {
+static GKE_BLUE_GREEN_CATALOG_ENTRY: Entry = Entry {
     name: "gke-blue-green",
     about: "GKE blue-green upgrade: doubles each node pool, drains the old nodes in batches, and keeps them for an \
             hour so that you can roll back.",
@@ -30,7 +32,7 @@ static ENTRY: Entry = Entry {
          during the drains. A rollback uncordons the blue nodes, then cordons, drains and deletes the green nodes, \
          ignoring PDBs unless `respect_pdb` is set. rollproof simulates green nodes as new members of the same node \
          pool.",
-    settings: &SETTINGS,
+    settings: &GKE_BLUE_GREEN_SETTINGS,
     sources: &[
         "GKE documentation, \"Node upgrade strategies\", blue-green upgrades",
         "GKE REST reference, BlueGreenSettings",
@@ -38,23 +40,23 @@ static ENTRY: Entry = Entry {
     ],
 };
 
-const REST_API_DOC: &str = "GKE REST reference, BlueGreenSettings";
+const GKE_BLUE_GREEN_API_DOC_SOURCE: &str = "GKE REST reference, BlueGreenSettings";
 
-static SETTINGS: [Setting; 11] = [
+static GKE_BLUE_GREEN_SETTINGS: [Setting; 11] = [
     START,
     setting(
         "batch",
         Kind::IntOrPercent,
         "1",
         "Number of old (blue) nodes drained in each batch (batchNodeCount or batchPercentage). 0 skips draining.",
-        REST_API_DOC,
+        GKE_BLUE_GREEN_API_DOC_SOURCE,
     ),
     setting(
         "batch_soak_duration",
         SPAN,
         "\"0s\"",
         "Time to wait after draining each batch of nodes (batchSoakDuration).",
-        REST_API_DOC,
+        GKE_BLUE_GREEN_API_DOC_SOURCE,
     ),
     setting(
         "node_pool_soak_duration",
@@ -62,9 +64,9 @@ static SETTINGS: [Setting; 11] = [
         "\"1h\"",
         "Time to wait after the last batch before deleting the old (blue) nodes (nodePoolSoakDuration). GKE allows \
          up to 7 days.",
-        REST_API_DOC,
+        GKE_BLUE_GREEN_API_DOC_SOURCE,
     ),
-    DRAIN_LIMIT,
+    DRAIN_TIME_LIMIT_SETTING,
     setting(
         "node_timeout",
         SPAN,
@@ -95,8 +97,8 @@ static SETTINGS: [Setting; 11] = [
         "Whether a rollback respects PodDisruptionBudgets while draining the new (green) nodes (--respect-pdb).",
         "gcloud container node-pools rollback",
     ),
-    window_opens("maintenance_window_start", MAINTENANCE_DOC),
-    window_lasts("maintenance_window_duration", MAINTENANCE_DOC),
+    window_opens("maintenance_window_start", GKE_MAINTENANCE_WINDOW_DOC_SOURCE),
+    window_lasts("maintenance_window_duration", GKE_MAINTENANCE_WINDOW_DOC_SOURCE),
 ];
 
 pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
@@ -121,7 +123,7 @@ pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
         rollback: Rollback { after: unless_zero(values, "cancel_after"), drain: back },
         order: Order::Random,
         finish: vec![finish, Finish::RetireOld],
-        on_error: error_policy(),
+        on_error: gke_error_policy(),
         ..blue_green("node pools", IntOrPercent::Percent(100), ready, steps)
     };
     let window = daily_window(values, "maintenance_window_start", "maintenance_window_duration", true);

@@ -11,13 +11,13 @@ use crate::strategy::start::START;
 
 /// The `gke-surge` strategy.
 pub static GKE_SURGE: StrategyEntry = StrategyEntry {
-    entry: &ENTRY,
+    entry: &GKE_SURGE_CATALOG_ENTRY,
     build: |values| Box::new(Run::new(build_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: true,
 };
 
-static ENTRY: Entry = Entry {
+static GKE_SURGE_CATALOG_ENTRY: Entry = Entry {
     name: "gke-surge",
     about: "GKE surge upgrade (GKE's default): adds new nodes, then drains old ones. Respects PodDisruptionBudgets for \
             at most one hour per node.",
@@ -28,7 +28,7 @@ static ENTRY: Entry = Entry {
          cordoned, excluded from load balancers and drained, in no defined order. After `drain_limit`, the remaining \
          pods are deleted regardless of PodDisruptionBudgets and the node is removed.\n\nWhen the maintenance window \
          closes, nodes in progress are finished and the rest wait for the next window. Nothing is rolled back.",
-    settings: &SETTINGS,
+    settings: &GKE_SURGE_SETTINGS,
     sources: &[
         "GKE documentation, \"Node upgrade strategies\"",
         "GKE documentation, \"Standard cluster upgrades\"",
@@ -37,7 +37,7 @@ static ENTRY: Entry = Entry {
     ],
 };
 
-const DOC: &str = "GKE REST reference, UpgradeSettings";
+const GKE_UPGRADE_SETTINGS_DOC_SOURCE: &str = "GKE REST reference, UpgradeSettings";
 
 /// Citation for the label that removes a draining node from load balancers backed by network endpoint groups. Older
 /// load balancers, backed by instance groups, keep the node.
@@ -45,13 +45,14 @@ pub(in crate::strategy) const LB_EXCLUSION_SOURCE: &str =
     "kubernetes/ingress-gce pull 1615: load balancers exclude nodes labelled operation.gke.io/type=drain";
 
 /// Citation for GKE maintenance windows.
-pub(in crate::strategy) const MAINTENANCE_DOC: &str = "GKE documentation, \"Maintenance windows and exclusions\"";
+pub(in crate::strategy) const GKE_MAINTENANCE_WINDOW_DOC_SOURCE: &str =
+    "GKE documentation, \"Maintenance windows and exclusions\"";
 
 /// Delay before a failed operation is retried. Estimate: GKE does not document it.
 const RETRY_DELAY: Span = Span::secs(10);
 
 /// The `drain_limit` setting, shared by all GKE strategies.
-pub(in crate::strategy) const DRAIN_LIMIT: Setting = setting(
+pub(in crate::strategy) const DRAIN_TIME_LIMIT_SETTING: Setting = setting(
     "drain_limit",
     SPAN,
     "\"1h\"",
@@ -60,14 +61,14 @@ pub(in crate::strategy) const DRAIN_LIMIT: Setting = setting(
     "GKE documentation, \"Node upgrade strategies\"",
 );
 
-static SETTINGS: [Setting; 7] = [
+static GKE_SURGE_SETTINGS: [Setting; 7] = [
     START,
     setting(
         "max_surge",
         Kind::IntOrPercent,
         "1",
         "Maximum number of extra nodes in a node pool during the upgrade (maxSurge).",
-        DOC,
+        GKE_UPGRADE_SETTINGS_DOC_SOURCE,
     ),
     setting(
         "max_unavailable",
@@ -75,11 +76,11 @@ static SETTINGS: [Setting; 7] = [
         "0",
         "Maximum number of nodes in a node pool that may be removed before their replacements are Ready \
          (maxUnavailable).",
-        DOC,
+        GKE_UPGRADE_SETTINGS_DOC_SOURCE,
     ),
-    DRAIN_LIMIT,
-    window_opens("maintenance_window_start", MAINTENANCE_DOC),
-    window_lasts("maintenance_window_duration", MAINTENANCE_DOC),
+    DRAIN_TIME_LIMIT_SETTING,
+    window_opens("maintenance_window_start", GKE_MAINTENANCE_WINDOW_DOC_SOURCE),
+    window_lasts("maintenance_window_duration", GKE_MAINTENANCE_WINDOW_DOC_SOURCE),
     setting(
         "node_timeout",
         SPAN,
@@ -90,7 +91,7 @@ static SETTINGS: [Setting; 7] = [
 ];
 
 /// Returns GKE's error policy: retry failed drains and API requests, and stop on any other error.
-pub(in crate::strategy) fn error_policy() -> OnError {
+pub(in crate::strategy) fn gke_error_policy() -> OnError {
     let again = Action::Retry(RETRY_DELAY);
     OnError { api: again, drain: again, ..OnError::all(Action::StopRun) }
 }
@@ -110,7 +111,7 @@ pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
         skips_gone: true,
         order: Order::Random,
         pace: surge_and(surge, unavailable),
-        on_error: error_policy(),
+        on_error: gke_error_policy(),
         ..Stage::of("node pools", Groups::Workers, steps)
     };
     let window = daily_window(values, "maintenance_window_start", "maintenance_window_duration", false);

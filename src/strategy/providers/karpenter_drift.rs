@@ -11,7 +11,7 @@ use crate::strategy::start::START;
 
 /// The `karpenter-drift` strategy.
 pub static KARPENTER_DRIFT: StrategyEntry = StrategyEntry {
-    entry: &ENTRY,
+    entry: &KARPENTER_DRIFT_CATALOG_ENTRY,
     build: |values| Box::new(build_actor(values)),
     target: Target::Needed,
     hides_etcd: true,
@@ -19,14 +19,14 @@ pub static KARPENTER_DRIFT: StrategyEntry = StrategyEntry {
 
 /// Interval between retries of a blocked eviction. Karpenter's backoff starts lower and is capped at this value.
 /// Source: karpenter pkg/controllers/node/termination/terminator/eviction.go, evictionQueueMaxDelay.
-const EVICTION_RETRY: Span = Span::secs(10);
+const EVICTION_RETRY_INTERVAL: Span = Span::secs(10);
 /// Minimum duration of a drain. Source: karpenter pkg/controllers/node/termination/controller.go, MinDrainTime.
 const MIN_DRAIN_TIME: Span = Span::secs(5);
 /// Interval between checks for drifted nodes. Source: karpenter pkg/controllers/disruption/controller.go,
 /// pollingPeriod.
 pub(in crate::strategy) const DRIFT_POLL_INTERVAL: Span = Span::secs(10);
 
-static ENTRY: Entry = Entry {
+static KARPENTER_DRIFT_CATALOG_ENTRY: Entry = Entry {
     name: "karpenter-drift",
     about: "Karpenter drift: replaces drifted nodes within the NodePool's disruption budget, launching each \
             replacement first. Retries indefinitely.",
@@ -42,7 +42,7 @@ static ENTRY: Entry = Entry {
          karpenter.sh/do-not-disrupt is never replaced. A pod with that annotation has the effect of a blocking \
          PDB.\n\nrollproof launches one replacement per node, whereas Karpenter computes the capacity that \
          the pods need.",
-    settings: &SETTINGS,
+    settings: &KARPENTER_DRIFT_SETTINGS,
     sources: &[
         "karpenter pkg/controllers/disruption/{controller,drift,queue}.go",
         "karpenter pkg/controllers/disruption/types.go: NewCandidate; helpers.go: BuildDisruptionBudgetMapping",
@@ -51,17 +51,17 @@ static ENTRY: Entry = Entry {
     ],
 };
 
-const BUDGET_SOURCE: &str = "karpenter pkg/apis/v1/nodepool.go, Budget";
+const NODE_DISRUPTION_BUDGET_SOURCE: &str = "karpenter pkg/apis/v1/nodepool.go, Budget";
 
-pub(in crate::strategy) const DISRUPTION_BUDGET: Setting = setting(
+pub(in crate::strategy) const NODE_DISRUPTION_BUDGET_SETTING: Setting = setting(
     "budget",
     Kind::IntOrPercent,
     "\"10%\"",
     "NodePool disruption budget: the maximum number of nodes disrupted at a time (disruption.budgets.nodes). \
      Percentages round up. 0 blocks all node replacements.",
-    BUDGET_SOURCE,
+    NODE_DISRUPTION_BUDGET_SOURCE,
 );
-pub(in crate::strategy) const COMMAND_TIMEOUT: Setting = setting(
+pub(in crate::strategy) const REPLACEMENT_TIMEOUT_SETTING: Setting = setting(
     "command_timeout",
     SPAN,
     "\"10m\"",
@@ -70,22 +70,22 @@ pub(in crate::strategy) const COMMAND_TIMEOUT: Setting = setting(
     "karpenter pkg/controllers/disruption/queue.go",
 );
 
-static SETTINGS: [Setting; 7] = [
+static KARPENTER_DRIFT_SETTINGS: [Setting; 7] = [
     START,
-    DISRUPTION_BUDGET,
+    NODE_DISRUPTION_BUDGET_SETTING,
     setting(
         "scheduled_budget",
         Kind::IntOrPercent,
         "0",
         "Maximum number of nodes disrupted at a time during the daily period set by `schedule` and `duration`.",
-        BUDGET_SOURCE,
+        NODE_DISRUPTION_BUDGET_SOURCE,
     ),
     setting(
         "schedule",
         Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) },
         "\"0s\"",
         "Time of day (UTC) at which `scheduled_budget` becomes active. The simulation starts at midnight.",
-        BUDGET_SOURCE,
+        NODE_DISRUPTION_BUDGET_SOURCE,
     ),
     setting(
         "duration",
@@ -93,7 +93,7 @@ static SETTINGS: [Setting; 7] = [
         "\"0s\"",
         "How long `scheduled_budget` stays active each day. The smallest active disruption budget applies. 0s \
          disables the scheduled budget.",
-        BUDGET_SOURCE,
+        NODE_DISRUPTION_BUDGET_SOURCE,
     ),
     setting(
         "termination_grace_period",
@@ -103,22 +103,26 @@ static SETTINGS: [Setting; 7] = [
          terminationGracePeriod). 0s means unset: the drain waits indefinitely.",
         "karpenter pkg/apis/v1/nodepool.go, TerminationGracePeriod",
     ),
-    COMMAND_TIMEOUT,
+    REPLACEMENT_TIMEOUT_SETTING,
 ];
 
 /// Settings for replacing drifted nodes.
 pub(in crate::strategy) struct DriftSettings {
     /// How many nodes of a NodePool may be disrupted at a time.
-    pub(in crate::strategy) pace: Pace,
+    pub(in crate::strategy) concurrency: Pace,
     /// The NodePool's `terminationGracePeriod`, if set.
-    pub(in crate::strategy) grace: Option<Span>,
+    pub(in crate::strategy) termination_grace_period: Option<Span>,
     /// Timeout for a replacement node to initialize.
-    pub(in crate::strategy) command_timeout: Span,
+    pub(in crate::strategy) replacement_timeout: Span,
 }
 
 impl DriftSettings {
     pub(in crate::strategy) fn honored_annotations(&self) -> HonoredAnnotations {
-        if self.grace.is_some() { HonoredAnnotations::BoundedDrift } else { HonoredAnnotations::Drift }
+        if self.termination_grace_period.is_some() {
+            HonoredAnnotations::KarpenterDriftWithGrace
+        } else {
+            HonoredAnnotations::KarpenterDrift
+        }
     }
 }
 
@@ -126,7 +130,7 @@ impl DriftSettings {
 /// `terminationGracePeriod`, which bounds the drain.
 pub(in crate::strategy) fn termination_drain_step(grace_period: Option<Span>) -> Step {
     let how = DrainSettings {
-        retry: EVICTION_RETRY,
+        retry: EVICTION_RETRY_INTERVAL,
         timeout: grace_period,
         look: WATCHES,
         bypass: grace_period.map(|_| Bypass::GraceBeforeDeadline),
@@ -139,22 +143,26 @@ pub(in crate::strategy) fn termination_drain_step(grace_period: Option<Span>) ->
 
 /// Returns the stage that replaces drifted nodes in all NodePools in parallel, each within its own disruption budget.
 pub(in crate::strategy) fn drift_replacement_stage(drift: &DriftSettings) -> Stage {
-    let ready = node_ready(WATCHES).within(drift.command_timeout).provisions();
+    let ready = node_ready(WATCHES).within(drift.replacement_timeout).provisions();
     let steps = vec![
         Step::Cordon,
         Step::Surge { most: Amount::count(u32::MAX), until: ready },
         Step::Exclude,
         Step::Deregister,
-        termination_drain_step(drift.grace),
+        termination_drain_step(drift.termination_grace_period),
         Step::Transition(Transition::Replace),
         Step::Gate(node_ready(WATCHES)),
     ];
     Stage {
         together: true,
         skips_gone: true,
-        admits: if drift.grace.is_some() { Admits::Any } else { Admits::Evictable(DRIFT_POLL_INTERVAL) },
+        admits: if drift.termination_grace_period.is_some() {
+            Admits::Any
+        } else {
+            Admits::Evictable(DRIFT_POLL_INTERVAL)
+        },
         order: Order::EmptyFirst,
-        pace: drift.pace,
+        pace: drift.concurrency,
         on_error: OnError { provision: Action::PutBack, ..OnError::retries(DRIFT_POLL_INTERVAL) },
         ..Stage::of("node pools", Groups::Workers, steps)
     }
@@ -164,9 +172,9 @@ pub(in crate::strategy) fn build_actor(values: &Values) -> Run {
     let scheduled = Amount::up(values.int_or_percent("scheduled_budget"));
     let during = daily_window(values, "schedule", "duration", false).map(|window| (window, scheduled));
     let drift = DriftSettings {
-        pace: Pace::Budget { most: Amount::up(values.int_or_percent("budget")), during },
-        grace: unless_zero(values, "termination_grace_period"),
-        command_timeout: values.span("command_timeout"),
+        concurrency: Pace::Budget { most: Amount::up(values.int_or_percent("budget")), during },
+        termination_grace_period: unless_zero(values, "termination_grace_period"),
+        replacement_timeout: values.span("command_timeout"),
     };
     let stages = vec![managed_control_plane(), drift_replacement_stage(&drift)];
     Run::new(Plan::of(values.span("start"), stages)).honoring_annotations(drift.honored_annotations())

@@ -10,13 +10,13 @@ use crate::strategy::start::START;
 
 /// The `karpenter-expiration` strategy.
 pub static KARPENTER_EXPIRATION: StrategyEntry = StrategyEntry {
-    entry: &ENTRY,
+    entry: &KARPENTER_EXPIRATION_CATALOG_ENTRY,
     build: |values| Box::new(build_actor(values)),
     target: Target::Needed,
     hides_etcd: true,
 };
 
-static ENTRY: Entry = Entry {
+static KARPENTER_EXPIRATION_CATALOG_ENTRY: Entry = Entry {
     name: "karpenter-expiration",
     about: "Karpenter expiration: deletes nodes older than expireAfter (720 h), ignoring NodePool disruption budgets. \
             Nodes of the same age expire together.",
@@ -26,13 +26,13 @@ static ENTRY: Entry = Entry {
               wait for a replacement node; it launches one for the pods that cannot be scheduled. Without \
               terminationGracePeriod, a PDB that blocks an eviction keeps the node indefinitely.\n\nrollproof \
               launches one replacement per node.",
-    settings: &SETTINGS,
-    sources: &[EXPIRATION_SOURCE, "karpenter pkg/controllers/node/termination"],
+    settings: &KARPENTER_EXPIRATION_SETTINGS,
+    sources: &[NODE_EXPIRATION_SOURCE, "karpenter pkg/controllers/node/termination"],
 };
 
-const EXPIRATION_SOURCE: &str = "karpenter pkg/controllers/nodeclaim/expiration/controller.go";
+const NODE_EXPIRATION_SOURCE: &str = "karpenter pkg/controllers/nodeclaim/expiration/controller.go";
 
-static SETTINGS: [Setting; 3] = [
+static KARPENTER_EXPIRATION_SETTINGS: [Setting; 3] = [
     START,
     setting(
         "of_one_age",
@@ -70,5 +70,5 @@ pub(in crate::strategy) fn build_actor(values: &Values) -> Run {
     };
     let pools = pools.at_once(Amount::up(values.int_or_percent("of_one_age")));
     Run::new(Plan::of(values.span("start"), vec![managed_control_plane(), pools]))
-        .honoring_annotations(HonoredAnnotations::Expiration)
+        .honoring_annotations(HonoredAnnotations::KarpenterExpiration)
 }

@@ -1,4 +1,4 @@
-//! The names by which a runbook's commands know the cluster's nodes, workloads and pods.
+//! The names by which a runbook's commands refer to the cluster's nodes, workloads and pods.
 
 use std::collections::BTreeMap;
 
@@ -12,36 +12,37 @@ use crate::world::spec::Keeper;
 /// The namespace of a command without `-n`, and of a workload that was not imported.
 pub(super) const DEFAULT_NAMESPACE: &str = "default";
 
-/// The Kubernetes object that a workload stands for.
+/// The namespace and name of the Kubernetes object that a simulated workload represents.
 #[derive(Clone, Debug)]
 pub(crate) struct WorkloadName {
-    /// `None` for the default namespace.
+    /// The workload's namespace, or `None` for the default namespace.
     pub(crate) namespace: Option<String>,
     pub(crate) name: String,
 }
 
-/// Finds instances by name. A control-plane node answers to its label in reports as well as to its real name.
+/// Looks up instances by name. A control-plane node is indexed by both its Node name and its name in reports.
 #[derive(Clone, Debug, Default)]
 pub(super) struct NodeNameIndex {
     by_name: BTreeMap<String, NodeId>,
     /// The number of instances that are in the index.
-    indexed: usize,
+    indexed_count: usize,
 }
 
 impl NodeNameIndex {
     /// Whether instances were launched since the last update.
-    pub(super) fn is_stale(&self, seen: &Reported<'_>) -> bool {
-        self.indexed < seen.machines()
+    pub(super) fn is_stale(&self, cluster_view: &Reported<'_>) -> bool {
+        self.indexed_count < cluster_view.machines()
     }
 
-    pub(super) fn update(&mut self, seen: &Reported<'_>) {
-        for node in
-            (self.indexed..seen.machines()).map(NodeId::from_index).filter(|node| is_visible_to_operator(*node, seen))
+    pub(super) fn update(&mut self, cluster_view: &Reported<'_>) {
+        for node in (self.indexed_count..cluster_view.machines())
+            .map(NodeId::from_index)
+            .filter(|node| is_visible_to_operator(*node, cluster_view))
         {
-            self.by_name.entry(seen.instance(node).label.clone()).or_insert(node);
-            self.by_name.insert(node_name(node, seen).to_owned(), node);
+            self.by_name.entry(cluster_view.instance(node).label.clone()).or_insert(node);
+            self.by_name.insert(node_name(node, cluster_view).to_owned(), node);
         }
-        self.indexed = seen.machines();
+        self.indexed_count = cluster_view.machines();
     }
 
     pub(super) fn find(&self, name: &str) -> Option<NodeId> {
@@ -50,42 +51,42 @@ impl NodeNameIndex {
 }
 
 /// Whether an operator sees this node. A managed control plane and the pools that only host clients are hidden.
-pub(super) fn is_visible_to_operator(node: NodeId, seen: &Reported<'_>) -> bool {
-    match seen.instance(node).pool {
-        Some(pool) => seen.store().layout().is_visible_to_scheduler(seen.spec, Some(pool)),
-        None => !seen.spec.control_plane.managed,
+pub(super) fn is_visible_to_operator(node: NodeId, cluster_view: &Reported<'_>) -> bool {
+    match cluster_view.instance(node).pool {
+        Some(pool) => cluster_view.store().layout().is_visible_to_scheduler(cluster_view.spec, Some(pool)),
+        None => !cluster_view.spec.control_plane.managed,
     }
 }
 
 /// The name of a node's Node object.
-pub(super) fn node_name<'r>(node: NodeId, seen: &Reported<'r>) -> &'r str {
-    let instance = seen.instance(node);
-    seen.store().layout().initial_node_by_id(instance.pool, node).map_or(&instance.label, |listed| &listed.name)
+pub(super) fn node_name<'r>(node: NodeId, cluster_view: &Reported<'r>) -> &'r str {
+    let instance = cluster_view.instance(node);
+    cluster_view.store().layout().initial_node_by_id(instance.pool, node).map_or(&instance.label, |listed| &listed.name)
 }
 
 /// The nodes that `kubectl get nodes` lists.
-pub(super) fn visible_nodes<'s>(seen: &'s Reported<'_>) -> impl Iterator<Item = NodeId> + 's {
-    (0..seen.machines())
+pub(super) fn visible_nodes<'s>(cluster_view: &'s Reported<'_>) -> impl Iterator<Item = NodeId> + 's {
+    (0..cluster_view.machines())
         .map(NodeId::from_index)
-        .filter(|node| seen.node(*node).is_some() && is_visible_to_operator(*node, seen))
+        .filter(|node| cluster_view.node(*node).is_some() && is_visible_to_operator(*node, cluster_view))
 }
 
 /// The running control-plane instances.
-pub(super) fn control_plane_nodes<'s>(seen: &'s Reported<'_>) -> impl Iterator<Item = (NodeId, MasterId)> + 's {
-    let running = seen.census.members(None).filter(|node| seen.instance(*node).running);
-    running.filter_map(|node| Some((node, seen.instance(node).master?)))
+pub(super) fn control_plane_nodes<'s>(cluster_view: &'s Reported<'_>) -> impl Iterator<Item = (NodeId, MasterId)> + 's {
+    let running = cluster_view.instance_index.members(None).filter(|node| cluster_view.instance(*node).running);
+    running.filter_map(|node| Some((node, cluster_view.instance(node).master?)))
 }
 
 /// The version of the oldest API server.
-pub(super) fn cluster_version(seen: &Reported<'_>) -> Version {
-    let versions =
-        control_plane_nodes(seen).map(|(_, master)| seen.static_pod(master, MasterProcess::ApiServer).version);
-    versions.min().unwrap_or(seen.spec.control_plane.from)
+pub(super) fn oldest_api_server_version(cluster_view: &Reported<'_>) -> Version {
+    let versions = control_plane_nodes(cluster_view)
+        .map(|(_, master)| cluster_view.static_pod(master, MasterProcess::ApiServer).version);
+    versions.min().unwrap_or(cluster_view.spec.control_plane.from)
 }
 
 impl<'c, 'a, 'r> CommandContext<'c, 'a, 'r> {
     pub(super) fn node_name(&self, node: NodeId) -> &'r str {
-        node_name(node, self.turn.seen)
+        node_name(node, self.actor_context.seen)
     }
 
     pub(super) fn namespace_of(&self, app: AppId) -> &'c str {
@@ -95,16 +96,16 @@ impl<'c, 'a, 'r> CommandContext<'c, 'a, 'r> {
 
     pub(super) fn workload_name(&self, app: AppId) -> String {
         let named = self.config.workloads.get(app.index()).map(|workload| &workload.name);
-        named.unwrap_or(&self.turn.seen.spec.apps[app].name).clone()
+        named.unwrap_or(&self.actor_context.seen.spec.apps[app].name).clone()
     }
 
     pub(super) fn workload_of(&self, pod: PodId) -> AppId {
-        self.turn.seen.store().pods().app(pod)
+        self.actor_context.seen.store().pods().app(pod)
     }
 
-    /// A pod's name: that of its workload, and a number unless it is a single pod without a controller.
+    /// Returns a pod's name: its workload's name plus a number. A single pod without a controller has no number.
     pub(super) fn pod_name(&self, pod: PodId) -> String {
-        let (seen, app) = (self.turn.seen, self.workload_of(pod));
+        let (seen, app) = (self.actor_context.seen, self.workload_of(pod));
         let workload = &seen.spec.apps[app];
         let label = seen.store().pod_label(pod, seen.spec);
         let is_single = workload.keeper == Keeper::Nobody && workload.replicas == 1;

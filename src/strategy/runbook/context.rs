@@ -1,4 +1,4 @@
-//! What a running command can use: the cluster, the state of the operator's tools, and its terminal output.
+//! The context of a running runbook command: the cluster, the state of the operator's tools, and terminal output.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -20,7 +20,7 @@ use crate::world::store::ApiError;
 /// The most output that is kept of one command, in bytes. That is about a thousand lines.
 const MAX_OUTPUT_BYTES: usize = 64 << 10;
 /// The spaces between the columns of a table, as kubectl prints them.
-const COLUMN_GAP: usize = 3;
+const COLUMN_GAP_SPACES: usize = 3;
 
 /// The runbook and the settings of its strategy.
 #[derive(Debug)]
@@ -28,31 +28,31 @@ pub(super) struct RunbookConfig {
     pub(super) runbook: Arc<Runbook>,
     /// The runbook's name in messages.
     pub(super) file: String,
-    /// Indexed by workload. If it is empty, the workloads have their names in the scenario.
+    /// The Kubernetes name of each workload, indexed by workload ID. If empty, the scenario's workload names are used.
     pub(super) workloads: Vec<WorkloadName>,
-    pub(super) start: Span,
-    pub(super) command_time: Dist,
-    pub(super) pull_images: Span,
-    pub(super) install: Span,
-    /// The name of the kOps release's strategy, or `auto`.
-    pub(super) kops: &'static str,
+    pub(super) start_delay: Span,
+    pub(super) command_startup_delay: Dist,
+    pub(super) image_pull_time: Span,
+    pub(super) package_install_time: Span,
+    /// The strategy name that selects the simulated kOps release, such as `kops-1.30`, or `auto`.
+    pub(super) kops_release: &'static str,
     pub(super) kops_max_surge: Option<IntOrPercent>,
     pub(super) kops_max_unavailable: Option<IntOrPercent>,
 }
 
-/// What earlier commands have left behind, apart from the simulated cluster. Commands are identified by their index in
-/// the runbook's log.
+/// State outside the simulated cluster that earlier runbook commands have changed, such as installed packages and saved
+/// snapshots. Commands are identified by their index in the runbook's log.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CommandSideEffects {
     pub(super) nodes: Arc<NodeNameIndex>,
     /// The last command that cordoned each node.
     pub(super) cordoned_by: BTreeMap<NodeId, usize>,
-    /// The nodes whose kubelet has not been restarted since a command installed another version.
-    pub(super) installed_by: BTreeMap<NodeId, usize>,
+    /// For each node whose kubelet has not restarted since a package install, the index of the installing command.
+    pub(super) kubelets_awaiting_restart: BTreeMap<NodeId, usize>,
     /// The first command that started a kubelet of a new minor version on a node that was not drained, and that node.
     pub(super) undrained_upgrade: Option<(usize, NodeId)>,
     /// When each node was last told to reboot.
-    pub(super) rebooted: BTreeMap<NodeId, Time>,
+    pub(super) reboot_requested_at: BTreeMap<NodeId, Time>,
     pub(super) packages: BTreeMap<NodeId, NodePackages>,
     pub(super) snapshots: Vec<SavedSnapshot>,
     pub(super) kops: Option<KopsState>,
@@ -63,23 +63,30 @@ pub(super) struct CommandSideEffects {
 /// A command's non-zero exit.
 #[derive(Clone, Debug)]
 pub(crate) struct CommandError {
-    pub(super) code: u8,
+    pub(super) exit_code: u8,
     /// What the program prints. May have several lines.
     pub(super) message: String,
     /// The error in one line for reports, if that is not `message`.
     pub(super) summary: Option<String>,
-    /// How to correct the runbook, if the error tells.
+    /// Suggested change to the runbook, if one follows from the error.
     pub(crate) fix: Option<String>,
     /// The settings of the drain that failed.
     pub(crate) drain: Option<Box<DrainSettings>>,
-    /// Whether the real command might succeed, so that `|| true` must not skip it.
+    /// Whether the command failed only because it cannot be simulated. `|| true` does not ignore such a failure.
     pub(super) is_unsimulated: bool,
 }
 
 impl CommandError {
     /// A failure with exit code 1.
     pub(super) fn new(message: impl Into<String>) -> CommandError {
-        CommandError { code: 1, message: message.into(), summary: None, fix: None, drain: None, is_unsimulated: false }
+        CommandError {
+            exit_code: 1,
+            message: message.into(),
+            summary: None,
+            fix: None,
+            drain: None,
+            is_unsimulated: false,
+        }
     }
 
     /// The failure of a command whose effect cannot be simulated.
@@ -110,7 +117,7 @@ impl CommandError {
     }
 }
 
-/// How a command ends.
+/// The result of a runbook command: `Ok` for exit code 0, or the error of a non-zero exit.
 pub(super) type ExitResult = Result<(), CommandError>;
 
 /// The result of starting a command: its remaining work, or `None` if it has already succeeded.
@@ -118,11 +125,11 @@ pub(super) type StartResult = Result<Option<Box<dyn RunningCommand>>, CommandErr
 
 /// The remaining work of a command that takes simulated time.
 pub(super) trait RunningCommand: BoxedClone + Debug + Send + Sync {
-    /// Advances the command. Returns its exit, or registers its wake-up conditions and returns `None`.
+    /// Advances the command. Returns its exit result, or registers its wake-up conditions and returns `None`.
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult>;
 }
 
-/// Makes a boxed [`RunningCommand`] cloneable, so that a proof can fork a run in the middle of a command.
+/// Makes a boxed [`RunningCommand`] cloneable, so that a simulation can be forked in the middle of a command.
 pub(super) trait BoxedClone {
     fn boxed_clone(&self) -> Box<dyn RunningCommand>;
 }
@@ -139,23 +146,23 @@ impl Clone for Box<dyn RunningCommand> {
     }
 }
 
-/// Continues a command with `task`.
-pub(super) fn continue_with(task: impl RunningCommand + 'static) -> StartResult {
+/// Returns the start result for a command that keeps running as `task`.
+pub(super) fn continue_as_running_command(task: impl RunningCommand + 'static) -> StartResult {
     Ok(Some(Box::new(task)))
 }
 
-/// The inputs and outputs of one call to a command.
+/// The inputs and outputs of one call to a running runbook command.
 pub(super) struct CommandContext<'c, 'a, 'r> {
-    pub(super) turn: &'c mut Turn<'a, 'r>,
+    pub(super) actor_context: &'c mut Turn<'a, 'r>,
     pub(super) config: &'c RunbookConfig,
     pub(super) state: &'c mut CommandSideEffects,
     /// The command's index in the runbook's log.
-    pub(super) command: usize,
+    pub(super) log_index: usize,
     pub(super) output: &'c mut Arc<String>,
 }
 
 impl CommandContext<'_, '_, '_> {
-    /// Prints a line.
+    /// Appends a line to the runbook command's output.
     pub(super) fn print(&mut self, line: impl AsRef<str>) {
         if self.output.len() <= MAX_OUTPUT_BYTES {
             let output = Arc::make_mut(self.output);
@@ -167,7 +174,7 @@ impl CommandContext<'_, '_, '_> {
     /// Prints rows in aligned columns.
     pub(super) fn print_table(&mut self, rows: &[Vec<String>]) {
         let width = |column: usize| rows.iter().filter_map(|row| row.get(column)).map(String::len).max();
-        let widths: Vec<usize> = (0..).map_while(width).map(|width| width + COLUMN_GAP).collect();
+        let widths: Vec<usize> = (0..).map_while(width).map(|width| width + COLUMN_GAP_SPACES).collect();
         for row in rows {
             let cells: String = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}")).collect();
             self.print(cells.trim_end());
@@ -175,8 +182,8 @@ impl CommandContext<'_, '_, '_> {
     }
 
     /// Fails as kubectl does if the API server does not respond.
-    pub(super) fn require_api(&self) -> ExitResult {
-        self.turn.seen.api.map_err(CommandError::from_api_error)
+    pub(super) fn require_api_available(&self) -> ExitResult {
+        self.actor_context.seen.api.map_err(CommandError::from_api_error)
     }
 
     /// Reports the upgrade phase that the command is in, until it ends or reports another.
@@ -184,34 +191,34 @@ impl CommandContext<'_, '_, '_> {
         if self.state.phase != Some((unit, phase)) {
             self.leave_phase();
             self.state.phase = Some((unit, phase));
-            self.turn.begin(unit, phase);
+            self.actor_context.begin(unit, phase);
         }
     }
 
     pub(super) fn leave_phase(&mut self) {
         if let Some((unit, phase)) = self.state.phase.take() {
-            self.turn.end(unit, phase);
+            self.actor_context.end(unit, phase);
         }
     }
 
-    /// Whether it is `at` or later. If not, the command is woken then.
+    /// Returns whether time `at` has been reached. If not, schedules a wake-up of the command for that time.
     pub(super) fn sleep_until(&mut self, at: Time) -> bool {
-        let has_reached = self.turn.now() >= at;
+        let has_reached = self.actor_context.now() >= at;
         if !has_reached {
-            self.turn.until(at);
-            self.turn.blocked(NotYet::Pause);
+            self.actor_context.until(at);
+            self.actor_context.blocked(NotYet::Pause);
         }
         has_reached
     }
 
-    /// Keeps a command waiting for a cluster change, because of `reason`. Returns false once `watch` has timed out.
-    pub(super) fn keep_waiting(&mut self, watch: PollSchedule, reason: NotYet) -> bool {
-        let waits = self.turn.now() < watch.deadline;
+    /// Keeps a runbook command waiting for a cluster change and reports `reason`. Returns false after the timeout.
+    pub(super) fn keep_waiting(&mut self, poll_schedule: PollSchedule, reason: NotYet) -> bool {
+        let waits = self.actor_context.now() < poll_schedule.deadline;
         if waits {
             self.enter_phase(Unit::Cluster, StepPhase::Gate);
-            self.turn.poll(watch.poll, Sight::Anything);
-            self.turn.until(watch.deadline);
-            self.turn.blocked(reason);
+            self.actor_context.poll(poll_schedule.poll, Sight::Anything);
+            self.actor_context.until(poll_schedule.deadline);
+            self.actor_context.blocked(reason);
         }
         waits
     }
@@ -225,7 +232,7 @@ pub(super) struct PollSchedule {
 }
 
 impl PollSchedule {
-    /// A watch that starts at `now`. A `timeout` of `None` waits indefinitely.
+    /// Creates a schedule that polls every `period`, starting at `now`. A `timeout` of `None` waits indefinitely.
     pub(super) fn new(now: Time, period: Span, timeout: Option<Span>) -> PollSchedule {
         PollSchedule {
             poll: Poll { phase: now, period },

@@ -13,40 +13,45 @@ use std::sync::Arc;
 
 pub(crate) use cluster::WorkloadName;
 pub use run::RunbookRun;
-pub(crate) use syntax::{FaultCommand, MAX_BYTES, Runbook, Step, statement_ranges};
+pub(crate) use syntax::{FaultCommand, MAX_RUNBOOK_BYTES, Runbook, Step, statement_ranges};
 
 use super::entry::{StrategyEntry, Target};
 use super::machinery::setting;
-use super::manual::shell::COMMAND_TIME;
-use super::self_hosted::kubeadm::{INSTALL, PULL_IMAGES};
+use super::manual::shell::COMMAND_STARTUP_TIME_SETTING;
+use super::self_hosted::kubeadm::{IMAGE_PULL_TIME_SETTING, PACKAGE_INSTALL_TIME_SETTING};
 use super::start::START;
 use crate::config::{Entry, Kind, Setting};
 
 /// The setting that holds the runbook's text.
-pub(crate) const COMMANDS_KEY: &str = "commands";
+pub(crate) const RUNBOOK_COMMANDS_SETTING_KEY: &str = "commands";
 /// The setting that holds the runbook's name in reports.
-pub(crate) const FILE_KEY: &str = "file";
+pub(crate) const RUNBOOK_FILE_SETTING_KEY: &str = "file";
 /// The setting that selects the kOps release.
-pub(crate) const KOPS_KEY: &str = "kops";
+pub(crate) const KOPS_RELEASE_SETTING_KEY: &str = "kops";
 /// The settings that stand for `rollingUpdate.maxSurge` and `rollingUpdate.maxUnavailable` in the kOps cluster spec.
-pub(crate) const KOPS_SPEC_KEYS: [&str; 2] = ["kops_max_surge", "kops_max_unavailable"];
+pub(crate) const KOPS_SPEC_SETTING_KEYS: [&str; 2] = ["kops_max_surge", "kops_max_unavailable"];
 
-/// The `runbook` strategy.
-pub(crate) static RUNBOOK: StrategyEntry = StrategyEntry {
-    entry: &ENTRY,
-    build: |values| Box::new(RunbookRun::new(values, Arc::new(Runbook::parse(values.text(COMMANDS_KEY))), Vec::new())),
+pub(crate) static RUNBOOK_STRATEGY: StrategyEntry = StrategyEntry {
+    entry: &RUNBOOK_CATALOG_ENTRY,
+    build: |values| {
+        Box::new(RunbookRun::new(
+            values,
+            Arc::new(Runbook::parse(values.text(RUNBOOK_COMMANDS_SETTING_KEY))),
+            Vec::new(),
+        ))
+    },
     target: Target::Welcome,
     hides_etcd: false,
 };
 
-static ENTRY: Entry = Entry {
+static RUNBOOK_CATALOG_ENTRY: Entry = Entry {
     name: "runbook",
     about: "Your own kubectl, kubeadm and kops commands, from a file (--runbook). They are simulated, never executed.",
     details: "A runbook has one command per line. A command that fails stops the upgrade, unless it is followed by \
               `|| true`. The upgrade also fails if the runbook leaves a node cordoned, or a kubelet or control-plane \
               component at its old version. `rollproof guide runbooks` lists the supported commands.\n\nThe scenario \
               holds the runbook's text, so saved scenarios, counterexamples and certificates do not need the file.",
-    settings: &SETTINGS,
+    settings: &RUNBOOK_SETTINGS,
     sources: &[
         "kubectl pkg/cmd/drain, pkg/cmd/delete, pkg/cmd/wait, pkg/polymorphichelpers/rollout_status.go",
         "kubernetes cmd/kubeadm/app/cmd/upgrade, cmd/kubeadm/app/phases/upgrade/policy.go",
@@ -58,27 +63,27 @@ static ENTRY: Entry = Entry {
 const KOPS_SPEC_SOURCE: &str =
     "kops pkg/instancegroups/settings.go; if it is not set, the kOps release's default applies";
 
-static SETTINGS: [Setting; 9] = [
+static RUNBOOK_SETTINGS: [Setting; 9] = [
     START,
     setting(
-        COMMANDS_KEY,
+        RUNBOOK_COMMANDS_SETTING_KEY,
         Kind::Text,
         "\"\"",
         "The text of the runbook. Required; --runbook sets it.",
         "rollproof's choice: a runbook has no default commands",
     ),
     setting(
-        FILE_KEY,
+        RUNBOOK_FILE_SETTING_KEY,
         Kind::Text,
         "\"strategy.commands\"",
         "The file name that reports give for the runbook's lines. The file is not read.",
         "rollproof's choice: a runbook without a file is named after the setting that holds it",
     ),
-    COMMAND_TIME,
-    PULL_IMAGES,
-    INSTALL,
+    COMMAND_STARTUP_TIME_SETTING,
+    IMAGE_PULL_TIME_SETTING,
+    PACKAGE_INSTALL_TIME_SETTING,
     setting(
-        KOPS_KEY,
+        KOPS_RELEASE_SETTING_KEY,
         Kind::Choice(&["auto", "kops", "kops-1.30", "kops-1.15", "kops-2018"]),
         "\"auto\"",
         "The kOps release that runs the `kops` commands, by the name of its strategy. `auto` is the release for the \
@@ -86,14 +91,14 @@ static SETTINGS: [Setting; 9] = [
         "kops docs/tutorial/upgrading-kubernetes.md: a kOps release supports Kubernetes up to its own minor version",
     ),
     setting(
-        KOPS_SPEC_KEYS[0],
+        KOPS_SPEC_SETTING_KEYS[0],
         Kind::IntOrPercent,
         "1",
         "rollingUpdate.maxSurge in the kOps cluster spec.",
         KOPS_SPEC_SOURCE,
     ),
     setting(
-        KOPS_SPEC_KEYS[1],
+        KOPS_SPEC_SETTING_KEYS[1],
         Kind::IntOrPercent,
         "0",
         "rollingUpdate.maxUnavailable in the kOps cluster spec.",

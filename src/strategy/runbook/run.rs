@@ -1,18 +1,18 @@
-//! The actor that works through a runbook, one command at a time.
+//! Executes a runbook in the simulation, one command at a time.
 
 use std::sync::Arc;
 
 use super::cluster::{control_plane_nodes, node_name};
 use super::context::{CommandContext, CommandError, CommandSideEffects, ExitResult, RunbookConfig, RunningCommand};
 use super::syntax::{Runbook, Step};
-use super::{FILE_KEY, KOPS_KEY, KOPS_SPEC_KEYS, WorkloadName, tools};
+use super::{KOPS_RELEASE_SETTING_KEY, KOPS_SPEC_SETTING_KEYS, RUNBOOK_FILE_SETTING_KEY, WorkloadName, tools};
 use crate::base::Time;
 use crate::config::Values;
 use crate::strategy::actor::{Actor, Orders, Wait};
 use crate::strategy::machinery::parts::{CLIENT_GO_RATE, SERVERS};
-use crate::strategy::manual::shell::{COMMAND_TIME, CommandStartupDelay};
+use crate::strategy::manual::shell::{COMMAND_STARTUP_TIME_SETTING, CommandStartupDelay};
 use crate::strategy::self_hosted::kops::KopsRelease;
-use crate::strategy::self_hosted::kubeadm::{INSTALL, PULL_IMAGES};
+use crate::strategy::self_hosted::kubeadm::{IMAGE_PULL_TIME_SETTING, PACKAGE_INSTALL_TIME_SETTING};
 use crate::strategy::start::{START, waits_for};
 use crate::strategy::turn::{OrderNumbers, Turn};
 use crate::world::ids::NodeId;
@@ -23,21 +23,21 @@ use crate::world::messages::reported::Reported;
 #[derive(Clone, Debug)]
 pub struct RunbookRun {
     config: Arc<RunbookConfig>,
-    numbers: OrderNumbers,
+    command_ids: OrderNumbers,
     /// The index of the current step.
     step: usize,
-    stage: StepProgress,
+    step_progress: StepProgress,
     state: CommandSideEffects,
     log: Vec<CommandLogEntry>,
-    stop: Option<RunbookFailure>,
+    failure: Option<RunbookFailure>,
 }
 
-/// How far the current step has come.
+/// The execution state of the runbook's current command.
 #[derive(Clone, Debug)]
 enum StepProgress {
-    Next,
+    NotStarted,
     Starting(CommandStartupDelay),
-    /// `ssh` has sent the command with this ID to connect to the node.
+    /// `ssh` is connecting to the node. Holds the ID of the simulator command that tests the connection.
     Connecting(NodeId, u32),
     Running(Box<dyn RunningCommand>),
 }
@@ -49,7 +49,7 @@ pub(crate) struct CommandLogEntry {
     pub(crate) step: usize,
     pub(crate) start: Time,
     /// When the command returned, and its exit code.
-    pub(crate) end: Option<(Time, u8)>,
+    pub(crate) exit_time_and_code: Option<(Time, u8)>,
     pub(crate) output: Arc<String>,
     /// Whether the command failed because its effect cannot be simulated.
     pub(crate) is_unsimulated: bool,
@@ -58,25 +58,25 @@ pub(crate) struct CommandLogEntry {
 /// Why a runbook failed.
 #[derive(Clone, Debug)]
 pub(crate) struct RunbookFailure {
-    /// The index in the log of the command that is to blame.
-    pub(crate) command: usize,
+    /// Index in the runbook's log of the command that caused the failure.
+    pub(crate) command_index: usize,
     pub(crate) failure: CommandError,
 }
 
 impl Actor for RunbookRun {
     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
-        let mut numbers = self.numbers;
+        let mut numbers = self.command_ids;
         let mut turn = Turn::new(seen, answers, orders, &mut numbers);
-        if !waits_for(self.config.start, &mut turn) {
+        if !waits_for(self.config.start_delay, &mut turn) {
             turn.orders.ended = self.advance(&mut turn);
         }
         let wait = turn.wait;
-        self.numbers = numbers;
+        self.command_ids = numbers;
         wait
     }
 
     fn api_rate(&self) -> (u32, u32) {
-        KopsRelease::from_strategy_name(self.config.kops).map_or(CLIENT_GO_RATE, KopsRelease::api_qps_and_burst)
+        KopsRelease::from_strategy_name(self.config.kops_release).map_or(CLIENT_GO_RATE, KopsRelease::api_qps_and_burst)
     }
 
     fn boxed_clone(&self) -> Box<dyn Actor> {
@@ -86,7 +86,7 @@ impl Actor for RunbookRun {
     /// An operator whose session was lost repeats the interrupted command, not the whole runbook.
     fn resumed(&self) -> Option<Box<dyn Actor>> {
         let state = CommandSideEffects { phase: None, ..self.state.clone() };
-        Some(Box::new(RunbookRun { stage: StepProgress::Next, state, ..self.clone() }))
+        Some(Box::new(RunbookRun { step_progress: StepProgress::NotStarted, state, ..self.clone() }))
     }
 
     fn as_runbook(&self) -> Option<&RunbookRun> {
@@ -95,30 +95,31 @@ impl Actor for RunbookRun {
 }
 
 impl RunbookRun {
-    /// Prepares a run of `runbook` with the settings in `values`. `workloads` is indexed by workload, and may be empty.
+    /// Prepares a run of `runbook` with the settings in `values`. `workloads` holds each workload's Kubernetes name; if
+    /// it is empty, the scenario's workload names are used.
     pub(crate) fn new(values: &Values, runbook: Arc<Runbook>, workloads: Vec<WorkloadName>) -> RunbookRun {
         let [kops_max_surge, kops_max_unavailable] =
-            KOPS_SPEC_KEYS.map(|key| values.given(key).map(|_| values.int_or_percent(key)));
+            KOPS_SPEC_SETTING_KEYS.map(|key| values.given(key).map(|_| values.int_or_percent(key)));
         let config = RunbookConfig {
             runbook,
-            file: values.text(FILE_KEY).to_owned(),
+            file: values.text(RUNBOOK_FILE_SETTING_KEY).to_owned(),
             workloads,
-            start: values.span(START.key),
-            command_time: values.dist(COMMAND_TIME.key),
-            pull_images: values.span(PULL_IMAGES.key),
-            install: values.span(INSTALL.key),
-            kops: values.choice(KOPS_KEY),
+            start_delay: values.span(START.key),
+            command_startup_delay: values.dist(COMMAND_STARTUP_TIME_SETTING.key),
+            image_pull_time: values.span(IMAGE_PULL_TIME_SETTING.key),
+            package_install_time: values.span(PACKAGE_INSTALL_TIME_SETTING.key),
+            kops_release: values.choice(KOPS_RELEASE_SETTING_KEY),
             kops_max_surge,
             kops_max_unavailable,
         };
         RunbookRun {
             config: Arc::new(config),
-            numbers: OrderNumbers::default(),
+            command_ids: OrderNumbers::default(),
             step: 0,
-            stage: StepProgress::Next,
+            step_progress: StepProgress::NotStarted,
             state: CommandSideEffects::default(),
             log: Vec::new(),
-            stop: None,
+            failure: None,
         }
     }
 
@@ -129,7 +130,7 @@ impl RunbookRun {
 
     /// Why the runbook failed, if it has.
     pub(crate) fn failure(&self) -> Option<&RunbookFailure> {
-        self.stop.as_ref()
+        self.failure.as_ref()
     }
 
     pub(crate) fn step_of(&self, entry: &CommandLogEntry) -> &Step {
@@ -143,7 +144,7 @@ impl RunbookRun {
 
     /// The location and text of the command that has not returned yet, if there is one.
     pub(crate) fn describe_running_command(&self) -> Option<String> {
-        self.log.last().filter(|entry| entry.end.is_none()).map(|entry| self.describe_command(entry))
+        self.log.last().filter(|entry| entry.exit_time_and_code.is_none()).map(|entry| self.describe_command(entry))
     }
 
     fn describe_command(&self, entry: &CommandLogEntry) -> String {
@@ -158,15 +159,18 @@ impl RunbookRun {
         }
         while let Some(step) = config.runbook.steps.get(self.step) {
             let exit = self.run_step(step, &config, turn)?;
-            self.stage = StepProgress::Next;
-            match (exit, step.on_failure) {
+            self.step_progress = StepProgress::NotStarted;
+            match (exit, step.next_step_on_failure) {
                 (Ok(()), _) => self.step += 1,
                 (Err(failure), Some(next)) if !failure.is_unsimulated => self.step = next,
                 (Err(failure), _) => {
-                    let what =
-                        format!("exited {}: {}", failure.code, failure.summary.as_ref().unwrap_or(&failure.message));
+                    let what = format!(
+                        "exited {}: {}",
+                        failure.exit_code,
+                        failure.summary.as_ref().unwrap_or(&failure.message)
+                    );
                     return Some(Err(
-                        self.record_failure(RunbookFailure { command: self.log.len() - 1, failure }, &what)
+                        self.record_failure(RunbookFailure { command_index: self.log.len() - 1, failure }, &what)
                     ));
                 }
             }
@@ -175,60 +179,66 @@ impl RunbookRun {
         Some(unfinished.map_or(Ok(()), |stop| Err(self.record_failure(stop.clone(), &stop.failure.message))))
     }
 
-    /// Records why the runbook failed, and returns the error: the command that is to blame, followed by `description`
-    /// it did.
-    fn record_failure(&mut self, stop: RunbookFailure, description: &str) -> String {
-        let error = format!("{} {description}", self.describe_command(&self.log[stop.command]));
-        self.stop = Some(stop);
+    /// Records why the runbook failed. Returns the error message: the failed command, followed by `description`.
+    fn record_failure(&mut self, failure: RunbookFailure, description: &str) -> String {
+        let error = format!("{} {description}", self.describe_command(&self.log[failure.command_index]));
+        self.failure = Some(failure);
         error
     }
 
     /// Advances the current command, and logs its exit once it has returned.
     fn run_step(&mut self, step: &Step, config: &RunbookConfig, turn: &mut Turn<'_, '_>) -> Option<ExitResult> {
-        if let StepProgress::Next = self.stage {
+        if let StepProgress::NotStarted = self.step_progress {
             self.log.push(CommandLogEntry {
                 step: self.step,
                 start: turn.now(),
-                end: None,
+                exit_time_and_code: None,
                 output: Arc::default(),
                 is_unsimulated: false,
             });
-            self.stage = StepProgress::Starting(CommandStartupDelay::default());
+            self.step_progress = StepProgress::Starting(CommandStartupDelay::default());
         }
         if self.state.nodes.is_stale(turn.seen) {
             Arc::make_mut(&mut self.state.nodes).update(turn.seen);
         }
         let command = self.log.len() - 1;
         let entry = &mut self.log[command];
-        let mut context = CommandContext { turn, config, state: &mut self.state, command, output: &mut entry.output };
-        let exit = self.stage.advance(step, &mut context)?;
+        let mut context = CommandContext {
+            actor_context: turn,
+            config,
+            state: &mut self.state,
+            log_index: command,
+            output: &mut entry.output,
+        };
+        let exit = self.step_progress.advance(step, &mut context)?;
         context.leave_phase();
         if let Err(failure) = &exit {
             context.print(&failure.message);
         }
         entry.is_unsimulated = exit.as_ref().is_err_and(|failure| failure.is_unsimulated);
-        entry.end = Some((turn.now(), exit.as_ref().map_or_else(|failure| failure.code, |()| 0)));
+        entry.exit_time_and_code = Some((turn.now(), exit.as_ref().map_or_else(|failure| failure.exit_code, |()| 0)));
         Some(exit)
     }
 
-    /// Finds the first thing that a runbook which has reached its end has left half done or unsupported.
-    fn find_unfinished_work(&self, seen: &Reported<'_>) -> Option<RunbookFailure> {
+    /// After a runbook's last command, finds the first unfinished or unsupported change that it left in the cluster.
+    fn find_unfinished_work(&self, cluster_view: &Reported<'_>) -> Option<RunbookFailure> {
         let stop = |command: usize, what: String, fix: String| RunbookFailure {
-            command,
+            command_index: command,
             failure: CommandError::new(what).with_fix(fix),
         };
         if let Some((command, node)) = self.state.undrained_upgrade {
-            let name = node_name(node, seen);
+            let name = node_name(node, cluster_view);
             let what = format!(
                 "upgraded the kubelet by a minor version while node {name} had pods, which Kubernetes does not support"
             );
             return Some(stop(command, what, format!("run `kubectl drain {name} --ignore-daemonsets` before it")));
         }
-        let is_running = |node: NodeId| seen.instance(node).running;
-        let is_cordoned = |node: NodeId| is_running(node) && seen.node(node).is_some_and(|node| node.unschedulable);
+        let is_running = |node: NodeId| cluster_view.instance(node).running;
+        let is_cordoned =
+            |node: NodeId| is_running(node) && cluster_view.node(node).is_some_and(|node| node.unschedulable);
         let cordoned = self.state.cordoned_by.iter().filter(|(node, _)| is_cordoned(**node));
         if let Some((node, command)) = cordoned.clone().min_by_key(|(_, command)| **command) {
-            let name = node_name(*node, seen);
+            let name = node_name(*node, cluster_view);
             let others = match cordoned.count() - 1 {
                 0 => String::new(),
                 more => format!(" (nor {})", crate::base::words::counted(more as u64, "other node")),
@@ -236,13 +246,13 @@ impl RunbookRun {
             let what = format!("cordoned node {name}, and the runbook never uncordons it{others}");
             return Some(stop(*command, what, format!("add `kubectl uncordon {name}` after the work on that node")));
         }
-        let installed = self.state.installed_by.iter().filter(|(node, _)| is_running(**node));
+        let installed = self.state.kubelets_awaiting_restart.iter().filter(|(node, _)| is_running(**node));
         if let Some((node, command)) = installed.min_by_key(|(_, command)| **command) {
-            let name = node_name(*node, seen);
+            let name = node_name(*node, cluster_view);
             let what = format!("installed a kubelet on node {name}, but the runbook never restarts it");
             return Some(stop(*command, what, format!("add `ssh {name} sudo systemctl restart kubelet` after it")));
         }
-        let (name, component) = outdated_control_plane_component(seen)?;
+        let (name, component) = outdated_control_plane_component(cluster_view)?;
         let what = format!("is the last command, but {component} on node {name} has not been upgraded");
         let fix =
             format!("run `kubeadm upgrade` and then upgrade the kubelet on every control-plane node, including {name}");
@@ -251,17 +261,17 @@ impl RunbookRun {
 }
 
 impl StepProgress {
-    /// Starts or continues the command of `step`. Returns its exit once it has returned.
+    /// Starts or continues the command of `step`. Returns the exit result once the command has finished.
     fn advance(&mut self, step: &Step, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
         loop {
             let started = match self {
-                StepProgress::Next => return None,
+                StepProgress::NotStarted => return None,
                 StepProgress::Starting(startup) => {
-                    if !startup.has_elapsed(context.config.command_time, context.turn) {
-                        startup.register_wakeup(context.turn);
+                    if !startup.has_elapsed(context.config.command_startup_delay, context.actor_context) {
+                        startup.register_wakeup(context.actor_context);
                         return None;
                     }
-                    match step.host.as_deref().map(|host| tools::ssh::connect(host, context)) {
+                    match step.host.as_deref().map(|host| tools::ssh::start_ssh_connection(host, context)) {
                         Some(Ok((node, order))) => {
                             *self = StepProgress::Connecting(node, order);
                             return None;
@@ -270,7 +280,7 @@ impl StepProgress {
                         None => step.action.start(None, context),
                     }
                 }
-                StepProgress::Connecting(node, order) => match context.turn.answer(*order)? {
+                StepProgress::Connecting(node, order) => match context.actor_context.answer(*order)? {
                     Ok(()) => step.action.start(Some(*node), context),
                     Err(_) => Err(tools::ssh::no_route_to_host_error(context.node_name(*node))),
                 },
@@ -285,14 +295,15 @@ impl StepProgress {
     }
 }
 
-/// A node of a self-hosted control plane, and a component on it that is below the target version.
-fn outdated_control_plane_component<'r>(seen: &Reported<'r>) -> Option<(&'r str, &'static str)> {
-    let plane = &seen.spec.control_plane;
+/// Returns the node and component names of the first self-hosted control-plane component below the target version.
+fn outdated_control_plane_component<'r>(cluster_view: &Reported<'r>) -> Option<(&'r str, &'static str)> {
+    let plane = &cluster_view.spec.control_plane;
     let mut components = Vec::new();
-    for (node, master) in control_plane_nodes(seen).filter(|_| !plane.managed) {
-        components.extend(SERVERS.map(|process| (node, process.name(), seen.static_pod(master, process).version)));
-        components.push((node, "the kubelet", seen.instance(node).version));
+    for (node, master) in control_plane_nodes(cluster_view).filter(|_| !plane.managed) {
+        components
+            .extend(SERVERS.map(|process| (node, process.name(), cluster_view.static_pod(master, process).version)));
+        components.push((node, "the kubelet", cluster_view.instance(node).version));
     }
     let outdated = components.into_iter().find(|(_, _, version)| *version < plane.to);
-    outdated.map(|(node, component, _)| (node_name(node, seen), component))
+    outdated.map(|(node, component, _)| (node_name(node, cluster_view), component))
 }

@@ -10,7 +10,7 @@ use crate::strategy::start::START;
 
 /// The `cluster-api` strategy.
 pub static CLUSTER_API: StrategyEntry = StrategyEntry {
-    entry: &ENTRY,
+    entry: &CLUSTER_API_CATALOG_ENTRY,
     build: |values| Box::new(Run::new(build_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: false,
@@ -18,21 +18,21 @@ pub static CLUSTER_API: StrategyEntry = StrategyEntry {
 
 /// Interval between drain retries. Source: cluster-api core/reconcilers/machine/machine_controller.go,
 /// drainRetryInterval.
-const DRAIN_RETRY: Span = Span::secs(20);
+const DRAIN_RETRY_INTERVAL: Span = Span::secs(20);
 /// On an unreachable node, the drain stops waiting for a pod this long after its deletion. Source: cluster-api
 /// core/reconcilers/machine/machine_controller.go, drainNode.
 const UNREACHABLE_POD_WAIT: Span = Span::secs(1);
 /// Interval between preflight checks. Source: cluster-api controlplane/kubeadm, preflightFailedRequeueAfter.
-const PREFLIGHT_INTERVAL: Span = Span::secs(15);
+const PREFLIGHT_CHECK_INTERVAL: Span = Span::secs(15);
 /// Delay before a failed reconcile is retried. Estimate: roughly the middle of controller-runtime's exponential
 /// backoff.
-const RECONCILE_RETRY: Span = Span::secs(10);
+const RECONCILE_RETRY_DELAY: Span = Span::secs(10);
 
 /// Retry interval while removing an etcd member is unsafe. Source: cluster-api controlplane/kubeadm,
 /// deleteRequeueAfter.
-const MEMBER_REMOVAL_RETRY: Span = Span::secs(30);
+const ETCD_MEMBER_REMOVAL_RETRY_INTERVAL: Span = Span::secs(30);
 
-static ENTRY: Entry = Entry {
+static CLUSTER_API_CATALOG_ENTRY: Entry = Entry {
     name: "cluster-api",
     about: "Cluster API: replaces control-plane nodes one at a time after preflight checks, then rolls each \
             MachineDeployment. Waits indefinitely by default.",
@@ -50,18 +50,18 @@ static ENTRY: Entry = Entry {
          timeout unless `node_drain_timeout` is set; when it expires, the Machine is deleted with its remaining \
          pods. A blocked upgrade waits; it is never aborted or rolled back.\n\nNot simulated: remediation by a \
          MachineHealthCheck.",
-    settings: &SETTINGS,
+    settings: &CLUSTER_API_SETTINGS,
     sources: &[
         "cluster-api core/reconcilers/machinedeployment, machine, machineset",
         "cluster-api controlplane/kubeadm/reconcilers/kubeadmcontrolplane",
     ],
 };
 
-const DEPLOYMENT_SOURCE: &str =
+const MACHINE_DEPLOYMENT_ROLLOUT_SOURCE: &str =
     "cluster-api core/reconcilers/machinedeployment/machinedeployment_rollout_rollingupdate.go";
-const MACHINE_SOURCE: &str = "cluster-api core/reconcilers/machine/machine_controller.go";
+const MACHINE_CONTROLLER_SOURCE: &str = "cluster-api core/reconcilers/machine/machine_controller.go";
 
-static SETTINGS: [Setting; 6] = [
+static CLUSTER_API_SETTINGS: [Setting; 6] = [
     START,
     count(
         "control_plane_max_surge",
@@ -77,7 +77,7 @@ static SETTINGS: [Setting; 6] = [
         Kind::IntOrPercent,
         "1",
         "Maximum number of extra Machines in a MachineDeployment during the rollout (maxSurge). Percentages round up.",
-        DEPLOYMENT_SOURCE,
+        MACHINE_DEPLOYMENT_ROLLOUT_SOURCE,
     ),
     setting(
         "max_unavailable",
@@ -85,14 +85,14 @@ static SETTINGS: [Setting; 6] = [
         "0",
         "Maximum number of Machines in a MachineDeployment that may be unavailable during the rollout \
          (maxUnavailable). Percentages round down.",
-        DEPLOYMENT_SOURCE,
+        MACHINE_DEPLOYMENT_ROLLOUT_SOURCE,
     ),
     setting(
         "min_ready_seconds",
         SPAN,
         "\"0s\"",
         "Time for which a new Machine must be Ready before it counts as available (minReadySeconds).",
-        DEPLOYMENT_SOURCE,
+        MACHINE_DEPLOYMENT_ROLLOUT_SOURCE,
     ),
     setting(
         "node_drain_timeout",
@@ -100,16 +100,22 @@ static SETTINGS: [Setting; 6] = [
         "\"0s\"",
         "Maximum time to drain a node before its Machine is deleted with the remaining pods (nodeDrainTimeout). 0s \
          waits indefinitely.",
-        MACHINE_SOURCE,
+        MACHINE_CONTROLLER_SOURCE,
     ),
 ];
 
 pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
     let timeout = unless_zero(values, "node_drain_timeout");
     let skip_wait = Some(SkipWait { after: UNREACHABLE_POD_WAIT, unreachable: true });
-    let how = DrainSettings { retry: DRAIN_RETRY, look: DRAIN_RETRY, timeout, skip_wait, ..DrainSettings::new() };
+    let how = DrainSettings {
+        retry: DRAIN_RETRY_INTERVAL,
+        look: DRAIN_RETRY_INTERVAL,
+        timeout,
+        skip_wait,
+        ..DrainSettings::new()
+    };
     let drain = Step::Drain(Drain { how, on_deadline: OnDeadline::GoOn });
-    let preflight = Gate::of(vec![Condition::ControlPlane], PREFLIGHT_INTERVAL);
+    let preflight = Gate::of(vec![Condition::ControlPlane], PREFLIGHT_CHECK_INTERVAL);
     let masters = control_plane_replace_steps(values.count("control_plane_max_surge"), &preflight, &drain);
     let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
     let min_ready = values.span("min_ready_seconds");
@@ -123,13 +129,16 @@ pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
         Step::Transition(Transition::Replace),
         Step::Gate(ready),
     ];
-    let on_error = OnError { quorum: Action::Retry(MEMBER_REMOVAL_RETRY), ..OnError::retries(RECONCILE_RETRY) };
+    let on_error = OnError {
+        quorum: Action::Retry(ETCD_MEMBER_REMOVAL_RETRY_INTERVAL),
+        ..OnError::retries(RECONCILE_RETRY_DELAY)
+    };
     let masters = Stage { on_error, ..Stage::of("control plane", Groups::Masters, masters) };
     let workers = Stage {
         skips_gone: true,
         before: Some(preflight),
         pace: surge_and(surge, unavailable),
-        on_error: OnError::retries(RECONCILE_RETRY),
+        on_error: OnError::retries(RECONCILE_RETRY_DELAY),
         ..Stage::of("machine deployments", Groups::Workers, workers)
     };
     Plan::of(values.span("start"), vec![masters, workers])
@@ -139,12 +148,12 @@ pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
 /// if `max_surge` is 0.
 fn control_plane_replace_steps(max_surge: u64, preflight: &Gate, drain: &Step) -> Vec<Step> {
     let joins = Step::Surge { most: Amount::count(1), until: node_ready(WATCHES) };
-    let others = Gate::of(vec![Condition::OtherMasters], PREFLIGHT_INTERVAL);
+    let others = Gate::of(vec![Condition::OtherMasters], PREFLIGHT_CHECK_INTERVAL);
     let leaves = vec![
         Step::MoveLeader,
         Step::Cordon,
         drain.clone(),
-        Step::Gate(Gate::of(vec![Condition::MemberRemovable], MEMBER_REMOVAL_RETRY)),
+        Step::Gate(Gate::of(vec![Condition::MemberRemovable], ETCD_MEMBER_REMOVAL_RETRY_INTERVAL)),
         Step::RemoveMember,
         Step::Deregister,
     ];
@@ -161,9 +170,9 @@ fn control_plane_replace_steps(max_surge: u64, preflight: &Gate, drain: &Step) -
 /// control-plane nodes.
 pub fn refused(values: &Values, masters: u32) -> Option<String> {
     let scales_in = values.count("control_plane_max_surge") == 0;
-    (scales_in && masters < SCALE_IN_MIN_REPLICAS).then(|| {
+    (scales_in && masters < MIN_CONTROL_PLANE_NODES_WITHOUT_SURGE).then(|| {
         format!(
-            "control_plane_max_surge = 0 requires at least {SCALE_IN_MIN_REPLICAS} control-plane nodes, but the \
+            "control_plane_max_surge = 0 requires at least {MIN_CONTROL_PLANE_NODES_WITHOUT_SURGE} control-plane nodes, but the \
              cluster has {masters}: Cluster API would remove a node before adding its replacement"
         )
     })
@@ -171,12 +180,12 @@ pub fn refused(values: &Values, masters: u32) -> Option<String> {
 
 /// Minimum number of control-plane nodes for a rollout with maxSurge 0. Source: cluster-api controlplane/kubeadm
 /// webhook, validateRolloutStrategy.
-const SCALE_IN_MIN_REPLICAS: u32 = 3;
+const MIN_CONTROL_PLANE_NODES_WITHOUT_SURGE: u32 = 3;
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::strategy::tests::harness::{Harness, cluster_spec, secs};
+    use crate::strategy::tests::harness::{Harness, cluster_spec, time_at_secs};
 
     /// Returns the index of the first log line that starts with `line_prefix`.
     fn index_of_log_line(harness: &Harness, line_prefix: &str) -> usize {
@@ -187,9 +196,9 @@ mod tests {
     // cluster-api controlplane/kubeadm/reconcilers/kubeadmcontrolplane: scale up, then scale down, one at a time.
     #[test]
     fn new_control_plane_node_joins_before_the_old_member_and_instance_are_removed() {
-        let mut stage = Harness::new(cluster_spec(3, 0), (CLUSTER_API.build)(&ENTRY.defaults()));
-        stage.run_until(secs(7_200));
-        assert_eq!(stage.ended.as_ref().map(|(_, result)| result), Some(&Ok(())), "{}", stage.transcript());
+        let mut stage = Harness::new(cluster_spec(3, 0), (CLUSTER_API.build)(&CLUSTER_API_CATALOG_ENTRY.defaults()));
+        stage.run_until(time_at_secs(7_200));
+        assert_eq!(stage.outcome.as_ref().map(|(_, result)| result), Some(&Ok(())), "{}", stage.transcript());
         let order = [
             "order grow masters",
             "order move leader from 1 to 4",
@@ -199,7 +208,7 @@ mod tests {
             "order retire master-1",
         ];
         assert!(order.map(|order| index_of_log_line(&stage, order)).is_sorted(), "{}", stage.transcript());
-        assert_eq!(stage.members.members().map(|member| member.0).collect::<Vec<_>>(), [3, 4, 5]);
+        assert_eq!(stage.etcd_members.members().map(|member| member.0).collect::<Vec<_>>(), [3, 4, 5]);
         assert_eq!(stage.log.iter().filter(|(_, line)| line.starts_with("order grow masters")).count(), 3);
     }
 }

@@ -11,7 +11,7 @@ use crate::world::messages::fact::StepPhase;
 
 /// The `k0s-autopilot` strategy.
 pub static K0S_AUTOPILOT: StrategyEntry = StrategyEntry {
-    entry: &ENTRY,
+    entry: &K0S_AUTOPILOT_CATALOG_ENTRY,
     build: |values| Box::new(Run::new(build_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: false,
@@ -20,7 +20,7 @@ pub static K0S_AUTOPILOT: StrategyEntry = StrategyEntry {
 /// Timeout of one attempt to drain a worker. Source: k0s `pkg/autopilot/controller/signal/k0s/cordon.go`, Timeout.
 const DRAIN_ATTEMPT_TIMEOUT: Span = Span::secs(120);
 
-static ENTRY: Entry = Entry {
+static K0S_AUTOPILOT_CATALOG_ENTRY: Entry = Entry {
     name: "k0s-autopilot",
     about: "k0s autopilot: updates controllers one at a time, then drains and updates workers. Drains are retried \
             indefinitely in two-minute attempts.",
@@ -30,17 +30,17 @@ static ENTRY: Entry = Entry {
          cordoned and drained, restarts k0s without stopping its containers, and is uncordoned. A drain that exceeds \
          two minutes is retried indefinitely while the node stays cordoned.\n\nNot simulated: controllers that also \
          run workloads, which k0s drains like workers.",
-    settings: &SETTINGS,
+    settings: &K0S_AUTOPILOT_SETTINGS,
     sources: &[
-        DOC,
+        K0S_AUTOPILOT_DOC_SOURCE,
         "k0sproject/k0s pkg/autopilot/controller/plans/cmdprovider/k0supdate/{schedulable,schedulablewait}.go",
         "k0sproject/k0s pkg/autopilot/controller/signal/k0s/{cordon,restart_unix,uncordon}.go",
     ],
 };
 
-const DOC: &str = "k0sproject/k0s docs/autopilot.md";
+const K0S_AUTOPILOT_DOC_SOURCE: &str = "k0sproject/k0s docs/autopilot.md";
 
-static SETTINGS: [Setting; 3] = [
+static K0S_AUTOPILOT_SETTINGS: [Setting; 3] = [
     START,
     count(
         "workers_at_once",
@@ -48,7 +48,7 @@ static SETTINGS: [Setting; 3] = [
         "1",
         "nodes",
         "Number of worker nodes updated at a time (limits.concurrent).",
-        DOC,
+        K0S_AUTOPILOT_DOC_SOURCE,
     ),
     setting(
         "download",

@@ -5,28 +5,28 @@ use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::entry::{StrategyEntry, Target};
 use crate::strategy::machinery::parts::{SCRIPT_LOOKS, kubectl_drain_step, node_ready};
 use crate::strategy::machinery::*;
-use crate::strategy::manual::shell::{DELETE_EMPTYDIR_DATA, FORCE};
+use crate::strategy::manual::shell::{DELETE_EMPTYDIR_DATA, DRAIN_FORCE_FLAG_SETTING};
 use crate::strategy::start::START;
 use crate::world::messages::disturbance::MasterProcess;
 use crate::world::messages::fact::StepPhase;
 
 /// The `kubeadm` strategy.
 pub static KUBEADM: StrategyEntry = StrategyEntry {
-    entry: &ENTRY,
+    entry: &KUBEADM_STRATEGY_INFO,
     build: |values| Box::new(Run::new(build_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: false,
 };
 
 /// Polling interval while waiting for a static pod. Source: kubeadm `app/constants`, KubernetesAPICallRetryInterval.
-const STATIC_POD_POLL: Span = Span::millis(500);
+const STATIC_POD_POLL_INTERVAL: Span = Span::millis(500);
 /// Timeout for an upgraded static pod to become Ready. Source: kubeadm API v1beta4, Timeouts, upgradeManifests.
 pub(in crate::strategy) const STATIC_POD_TIMEOUT: Span = Span::mins(5);
 /// Interval and timeout of the health check after the etcd upgrade: ten attempts, 15 s apart. Source: kubeadm
 /// `app/phases/upgrade/staticpods.go`.
-const ETCD_CHECK_TIMING: (Span, Span) = (Span::secs(15), Span::secs(135));
+const ETCD_CHECK_INTERVAL_AND_TIMEOUT: (Span, Span) = (Span::secs(15), Span::secs(135));
 
-static ENTRY: Entry = Entry {
+static KUBEADM_STRATEGY_INFO: Entry = Entry {
     name: "kubeadm",
     about: "kubeadm upgrade: upgrades control-plane nodes and then workers in place, one at a time, draining each node \
             before its kubelet upgrade.",
@@ -39,17 +39,17 @@ static ENTRY: Entry = Entry {
               the operator follows the Kubernetes documentation: cordon, drain, upgrade the kubelet, wait for Ready, \
               uncordon.\n\nNot simulated: kubeadm's upgrade of the kube-proxy and \
               cluster DNS add-ons.",
-    settings: &SETTINGS,
+    settings: &KUBEADM_SETTINGS,
     sources: &[
         "kubernetes cmd/kubeadm/app/phases/upgrade/staticpods.go, health.go, policy.go",
         "Kubernetes documentation, \"Upgrading kubeadm clusters\"",
     ],
 };
 
-const API_DOC: &str = "kubeadm API v1beta4, Timeouts";
-const DOC: &str = "Kubernetes documentation, \"Upgrading kubeadm clusters\"";
+const KUBEADM_TIMEOUTS_SOURCE: &str = "kubeadm API v1beta4, Timeouts";
+const KUBEADM_UPGRADE_DOCS_SOURCE: &str = "Kubernetes documentation, \"Upgrading kubeadm clusters\"";
 
-pub(in crate::strategy) const PULL_IMAGES: Setting = setting(
+pub(in crate::strategy) const IMAGE_PULL_TIME_SETTING: Setting = setting(
     "pull_images",
     SPAN,
     "\"90s\"",
@@ -57,7 +57,7 @@ pub(in crate::strategy) const PULL_IMAGES: Setting = setting(
     "kubeadm's message while it pulls images, which says to expect a minute or two",
 );
 
-pub(in crate::strategy) const INSTALL: Setting = setting(
+pub(in crate::strategy) const PACKAGE_INSTALL_TIME_SETTING: Setting = setting(
     "install",
     SPAN,
     "\"20s\"",
@@ -65,14 +65,14 @@ pub(in crate::strategy) const INSTALL: Setting = setting(
     "rollproof's estimate of the time to install the Kubernetes packages on a node",
 );
 
-static SETTINGS: [Setting; 11] = [
+static KUBEADM_SETTINGS: [Setting; 11] = [
     START,
     setting(
         "upgrade_manifests",
         SPAN,
         "\"5m\"",
         "Maximum time for an upgraded static pod to become Ready (timeouts.upgradeManifests).",
-        API_DOC,
+        KUBEADM_TIMEOUTS_SOURCE,
     ),
     setting(
         "etcd_upgrade",
@@ -89,7 +89,7 @@ static SETTINGS: [Setting; 11] = [
          other API servers first. The Kubernetes documentation suggests 20s. 0s leaves the API server running.",
         "Kubernetes documentation, \"Upgrading kubeadm clusters\", \"Considerations when upgrading etcd\"",
     ),
-    PULL_IMAGES,
+    IMAGE_PULL_TIME_SETTING,
     setting(
         "drain_timeout",
         SPAN,
@@ -97,15 +97,15 @@ static SETTINGS: [Setting; 11] = [
         "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
         "kubectl pkg/cmd/drain/drain.go",
     ),
-    FORCE,
+    DRAIN_FORCE_FLAG_SETTING,
     DELETE_EMPTYDIR_DATA,
-    INSTALL,
+    PACKAGE_INSTALL_TIME_SETTING,
     setting(
         "kubelet_health_check",
         SPAN,
         "\"4m\"",
         "Maximum time for a node to become Ready after its kubelet restarts. The upgrade stops if this is exceeded.",
-        API_DOC,
+        KUBEADM_TIMEOUTS_SOURCE,
     ),
     count(
         "workers_at_once",
@@ -113,7 +113,7 @@ static SETTINGS: [Setting; 11] = [
         "1",
         "nodes",
         "Number of worker nodes upgraded at a time. The Kubernetes documentation recommends at most a few.",
-        DOC,
+        KUBEADM_UPGRADE_DOCS_SOURCE,
     ),
 ];
 
@@ -130,7 +130,7 @@ pub(in crate::strategy) fn control_plane_steps(
         // `phases/upgrade/health.go`.
         Step::Gate(Gate {
             deadline: Some(Span::ZERO),
-            ..Gate::of(vec![Condition::Api, Condition::GroupReady], STATIC_POD_POLL)
+            ..Gate::of(vec![Condition::Api, Condition::GroupReady], STATIC_POD_POLL_INTERVAL)
         }),
         Step::Wait(StepPhase::Premarked, pull_images),
     ];
@@ -138,7 +138,8 @@ pub(in crate::strategy) fn control_plane_steps(
         if let Some(wait) = stop_api_server {
             steps.extend([Step::Swap(Swap::api_server_restart()), Step::Wait(StepPhase::Detaching, wait)]);
         }
-        let etcd = Gate::of(vec![Condition::Etcd], ETCD_CHECK_TIMING.0).within(ETCD_CHECK_TIMING.1);
+        let etcd = Gate::of(vec![Condition::Etcd], ETCD_CHECK_INTERVAL_AND_TIMEOUT.0)
+            .within(ETCD_CHECK_INTERVAL_AND_TIMEOUT.1);
         steps.extend([static_pod_step_with_deadline(MasterProcess::Etcd, deadline), Step::Gate(etcd)]);
     }
     steps.extend(parts::SERVERS.map(|process| static_pod_step_with_deadline(process, deadline)));
@@ -147,7 +148,8 @@ pub(in crate::strategy) fn control_plane_steps(
 
 pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
     let deadline = unless_zero(values, "upgrade_manifests");
-    let (pull_images, stop) = (values.span(PULL_IMAGES.key), unless_zero(values, "stop_api_server_before_etcd"));
+    let (pull_images, stop) =
+        (values.span(IMAGE_PULL_TIME_SETTING.key), unless_zero(values, "stop_api_server_before_etcd"));
     let mut master = control_plane_steps(pull_images, values.flag("etcd_upgrade"), stop, deadline);
     master.extend(kubelet_upgrade_steps(values));
     let workers = u32::try_from(values.count("workers_at_once")).unwrap_or(u32::MAX);
@@ -172,7 +174,7 @@ fn static_pod_step_with_deadline(process: MasterProcess, deadline: Option<Span>)
         processes: vec![process],
         together: false,
         one_process: false,
-        every: STATIC_POD_POLL,
+        every: STATIC_POD_POLL_INTERVAL,
         deadline,
         rollback: true,
     })

@@ -13,13 +13,13 @@ use crate::world::messages::fact::StepPhase;
 
 /// The `kubeone` strategy.
 pub static KUBEONE: StrategyEntry = StrategyEntry {
-    entry: &ENTRY,
+    entry: &KUBEONE_STRATEGY_INFO,
     build: |values| Box::new(Run::new(build_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: false,
 };
 
-static ENTRY: Entry = Entry {
+static KUBEONE_STRATEGY_INFO: Entry = Entry {
     name: "kubeone",
     about: "KubeOne: drains and upgrades control-plane nodes with kubeadm, 30 s apart, then rolls the \
             MachineDeployments. Worker drains are abandoned after two hours.",
@@ -30,21 +30,22 @@ static ENTRY: Entry = Entry {
          MachineDeployment then rolls like a Deployment: new Machines are created first, then old ones are cordoned \
          and drained. If PodDisruptionBudgets block a drain for `skip_eviction_after`, the Machine is deleted with \
          its remaining pods.",
-    settings: &SETTINGS,
+    settings: &KUBEONE_SETTINGS,
     sources: &[
         "kubermatic/kubeone pkg/tasks/{upgrade_leader,upgrade_follower,machine_deployments}.go, pkg/nodeutils/drain.go",
         "kubermatic/kubeone pkg/tasks/tasks.go: updateAllKubelets (a separate pass since PR 3583, March 2025)",
-        CONTROLLER_SOURCE,
+        MACHINE_CONTROLLER_SOURCE,
     ],
 };
 
-const CONTROLLER_SOURCE: &str = "kubermatic/machine-controller cmd/machine-controller/main.go, -skip-eviction-after";
-const STRATEGY_SOURCE: &str =
+const MACHINE_CONTROLLER_SOURCE: &str =
+    "kubermatic/machine-controller cmd/machine-controller/main.go, -skip-eviction-after";
+const MACHINE_DEPLOYMENT_STRATEGY_SOURCE: &str =
     "MachineDeployment strategy.rollingUpdate, which is derived from Cluster API and has the same defaults";
 /// Delay after each control-plane node. Source: kubermatic/kubeone pkg/tasks, timeoutNodeUpgrade.
 const CONTROL_PLANE_NODE_DELAY: Span = Span::secs(30);
 
-static SETTINGS: [Setting; 5] = [
+static KUBEONE_SETTINGS: [Setting; 5] = [
     START,
     setting(
         "install",
@@ -58,7 +59,7 @@ static SETTINGS: [Setting; 5] = [
         Kind::IntOrPercent,
         "1",
         "Maximum number of extra Machines in a MachineDeployment during the rollout (maxSurge). Percentages round up.",
-        STRATEGY_SOURCE,
+        MACHINE_DEPLOYMENT_STRATEGY_SOURCE,
     ),
     setting(
         "max_unavailable",
@@ -66,14 +67,14 @@ static SETTINGS: [Setting; 5] = [
         "0",
         "Maximum number of Machines in a MachineDeployment that may be unavailable during the rollout \
          (maxUnavailable).",
-        STRATEGY_SOURCE,
+        MACHINE_DEPLOYMENT_STRATEGY_SOURCE,
     ),
     setting(
         "skip_eviction_after",
         SPAN,
         "\"2h\"",
         "Maximum time to drain a node before its Machine is deleted with the remaining pods (-skip-eviction-after).",
-        CONTROLLER_SOURCE,
+        MACHINE_CONTROLLER_SOURCE,
     ),
 ];
 

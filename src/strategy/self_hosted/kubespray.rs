@@ -12,18 +12,18 @@ use crate::world::messages::fact::StepPhase;
 
 /// The `kubespray` strategy.
 pub static KUBESPRAY: StrategyEntry = StrategyEntry {
-    entry: &ENTRY,
+    entry: &KUBESPRAY_STRATEGY_INFO,
     build: |values| Box::new(Run::new(build_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: false,
 };
 
 /// Polling interval while waiting for a static pod. Source: kubeadm `app/constants`, KubernetesAPICallRetryInterval.
-const STATIC_POD_POLL: Span = Span::millis(500);
+const STATIC_POD_POLL_INTERVAL: Span = Span::millis(500);
 /// Timeout for an upgraded static pod to become Ready. Source: kubeadm API v1beta4, Timeouts, upgradeManifests.
 const STATIC_POD_TIMEOUT: Span = Span::mins(5);
 
-static ENTRY: Entry = Entry {
+static KUBESPRAY_STRATEGY_INFO: Entry = Entry {
     name: "kubespray",
     about: "Kubespray upgrade playbook: drains and upgrades control-plane nodes one at a time, then workers in \
             batches, all in place.",
@@ -39,7 +39,7 @@ static ENTRY: Entry = Entry {
               `upgrade_node_fail_if_drain_fails = false`, the node is upgraded undrained instead.\n\nNot simulated: \
               upgrades of the container engine and network plugins, playbook hooks, and the etcd upgrade (the \
               playbook restarts all members at once when the etcd version changes).",
-    settings: &SETTINGS,
+    settings: &KUBESPRAY_SETTINGS,
     sources: &[
         "kubespray playbooks/upgrade_cluster.yml",
         "kubespray roles/upgrade/pre-upgrade/tasks/main.yml, defaults/main.yml",
@@ -47,9 +47,9 @@ static ENTRY: Entry = Entry {
     ],
 };
 
-const DEFAULTS_SOURCE: &str = "kubespray roles/upgrade/pre-upgrade/defaults/main.yml";
+const PRE_UPGRADE_DEFAULTS_SOURCE: &str = "kubespray roles/upgrade/pre-upgrade/defaults/main.yml";
 
-static SETTINGS: [Setting; 13] = [
+static KUBESPRAY_SETTINGS: [Setting; 13] = [
     START,
     setting(
         "serial",
@@ -64,37 +64,50 @@ static SETTINGS: [Setting; 13] = [
         Kind::Bool,
         "true",
         "Whether nodes are drained before they are upgraded. If false, they are only cordoned.",
-        DEFAULTS_SOURCE,
+        PRE_UPGRADE_DEFAULTS_SOURCE,
     ),
     setting(
         "drain_grace_period",
         SPAN,
         "\"300s\"",
         "Termination grace period given to evicted pods, overriding their own.",
-        DEFAULTS_SOURCE,
+        PRE_UPGRADE_DEFAULTS_SOURCE,
     ),
-    setting("drain_timeout", SPAN, "\"360s\"", "Maximum duration of one attempt to drain a node.", DEFAULTS_SOURCE),
-    count("drain_retries", (0, 1000), "3", "attempts", "Number of times a failed drain is retried.", DEFAULTS_SOURCE),
+    setting(
+        "drain_timeout",
+        SPAN,
+        "\"360s\"",
+        "Maximum duration of one attempt to drain a node.",
+        PRE_UPGRADE_DEFAULTS_SOURCE,
+    ),
+    count(
+        "drain_retries",
+        (0, 1000),
+        "3",
+        "attempts",
+        "Number of times a failed drain is retried.",
+        PRE_UPGRADE_DEFAULTS_SOURCE,
+    ),
     setting(
         "drain_retry_delay",
         SPAN,
         "\"10s\"",
         "Time to wait between attempts to drain a node (drain_retry_delay_seconds).",
-        DEFAULTS_SOURCE,
+        PRE_UPGRADE_DEFAULTS_SOURCE,
     ),
     setting(
         "drain_fallback_enabled",
         Kind::Bool,
         "false",
         "Whether pods that remain after the last drain attempt are deleted, bypassing PodDisruptionBudgets.",
-        DEFAULTS_SOURCE,
+        PRE_UPGRADE_DEFAULTS_SOURCE,
     ),
     setting(
         "upgrade_node_uncordon_after_drain_failure",
         Kind::Bool,
         "true",
         "Whether a node is uncordoned after its last drain attempt fails.",
-        DEFAULTS_SOURCE,
+        PRE_UPGRADE_DEFAULTS_SOURCE,
     ),
     setting(
         "upgrade_node_fail_if_drain_fails",
@@ -102,14 +115,14 @@ static SETTINGS: [Setting; 13] = [
         "true",
         "Whether the playbook stops when a node cannot be drained. If false, the node is upgraded with its pods \
          still running.",
-        DEFAULTS_SOURCE,
+        PRE_UPGRADE_DEFAULTS_SOURCE,
     ),
     setting(
         "upgrade_node_pause",
         SPAN,
         "\"0s\"",
         "Time to wait before upgrading each node (upgrade_node_pause_seconds).",
-        DEFAULTS_SOURCE,
+        PRE_UPGRADE_DEFAULTS_SOURCE,
     ),
     setting(
         "install",
@@ -189,7 +202,7 @@ fn static_pod_upgrade_step(process: MasterProcess) -> Step {
         processes: vec![process],
         together: false,
         one_process: false,
-        every: STATIC_POD_POLL,
+        every: STATIC_POD_POLL_INTERVAL,
         deadline: Some(STATIC_POD_TIMEOUT),
         rollback: true,
     })

@@ -11,7 +11,7 @@ use crate::world::messages::fact::StepPhase;
 
 /// The `kured` strategy.
 pub static KURED: StrategyEntry = StrategyEntry {
-    entry: &ENTRY,
+    entry: &KURED_STRATEGY_INFO,
     build: |values| Box::new(Run::new(build_reboot_plan(values))),
     target: Target::Ignored,
     hides_etcd: false,
@@ -19,9 +19,9 @@ pub static KURED: StrategyEntry = StrategyEntry {
 
 /// Minimum and maximum delay before a restarted agent checks whether it holds the lock. Source: kured
 /// `cmd/kured/main.go`, `rebootAsRequired`: delaytick of a minute.
-const LOCK_CHECK_DELAY: (Span, Span) = (Span::secs(30), Span::secs(90));
+const LOCK_CHECK_DELAY_RANGE: (Span, Span) = (Span::secs(30), Span::secs(90));
 
-static ENTRY: Entry = Entry {
+static KURED_STRATEGY_INFO: Entry = Entry {
     name: "kured",
     about: "kured: drains and reboots nodes one at a time, coordinated by a cluster-wide lock. Does not change the \
             Kubernetes version.",
@@ -34,22 +34,22 @@ static ENTRY: Entry = Entry {
               `force_reboot` is set. A node that does not come back keeps the lock and blocks all further reboots, \
               unless `lock_ttl` is set.\n\n\
               Not simulated: reboot days, and reboots blocked by alerts or pods.",
-    settings: &SETTINGS,
+    settings: &KURED_SETTINGS,
     sources: &["kured cmd/kured/main.go", "kured pkg/daemonsetlock"],
 };
 
 /// Setting type for a time of day.
-const TIME_OF_DAY: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
-const FLAGS_SOURCE: &str = "kured cmd/kured/main.go";
+const TIME_OF_DAY_SETTING_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+const KURED_CLI_FLAGS_SOURCE: &str = "kured cmd/kured/main.go";
 
-static SETTINGS: [Setting; 13] = [
+static KURED_SETTINGS: [Setting; 13] = [
     START,
     setting(
         "period",
         PERIOD,
         "\"1h\"",
         "Interval at which each kured agent checks whether its node needs a reboot (--period).",
-        FLAGS_SOURCE,
+        KURED_CLI_FLAGS_SOURCE,
     ),
     count(
         "concurrency",
@@ -57,29 +57,35 @@ static SETTINGS: [Setting; 13] = [
         "1",
         "nodes",
         "Maximum number of nodes that hold the reboot lock at a time (--concurrency).",
-        FLAGS_SOURCE,
+        KURED_CLI_FLAGS_SOURCE,
     ),
     setting(
         "drain_timeout",
         SPAN,
         "\"0s\"",
         "Maximum time to drain one node (--drain-timeout). 0s waits indefinitely.",
-        FLAGS_SOURCE,
+        KURED_CLI_FLAGS_SOURCE,
     ),
-    setting("drain_delay", SPAN, "\"0s\"", "Time to wait before draining a node (--drain-delay).", FLAGS_SOURCE),
+    setting(
+        "drain_delay",
+        SPAN,
+        "\"0s\"",
+        "Time to wait before draining a node (--drain-delay).",
+        KURED_CLI_FLAGS_SOURCE,
+    ),
     setting(
         "reboot_delay",
         SPAN,
         "\"0s\"",
         "Time to wait after draining a node before rebooting it (--reboot-delay).",
-        FLAGS_SOURCE,
+        KURED_CLI_FLAGS_SOURCE,
     ),
     setting(
         "lock_release_delay",
         SPAN,
         "\"0s\"",
         "Time to wait after a reboot before releasing the reboot lock (--lock-release-delay).",
-        FLAGS_SOURCE,
+        KURED_CLI_FLAGS_SOURCE,
     ),
     setting(
         "lock_ttl",
@@ -87,22 +93,22 @@ static SETTINGS: [Setting; 13] = [
         "\"0s\"",
         "Time after which the reboot lock expires even if its node has not come back (--lock-ttl). 0s means it never \
          expires.",
-        FLAGS_SOURCE,
+        KURED_CLI_FLAGS_SOURCE,
     ),
     setting(
         "start_time",
-        TIME_OF_DAY,
+        TIME_OF_DAY_SETTING_KIND,
         "\"0s\"",
         "Earliest time of day at which a reboot may start (--start-time). The simulation starts at midnight.",
-        FLAGS_SOURCE,
+        KURED_CLI_FLAGS_SOURCE,
     ),
     setting(
         "end_time",
-        TIME_OF_DAY,
+        TIME_OF_DAY_SETTING_KIND,
         "\"24h\"",
         "Latest time of day at which a reboot may start (--end-time). A value before `start_time` refers to the next \
          day.",
-        FLAGS_SOURCE,
+        KURED_CLI_FLAGS_SOURCE,
     ),
     setting(
         "skip_wait_for_delete_timeout",
@@ -110,7 +116,7 @@ static SETTINGS: [Setting; 13] = [
         "\"0s\"",
         "Time after a pod's deletion at which the drain stops waiting for it (--skip-wait-for-delete-timeout). 0s \
          waits for every pod.",
-        FLAGS_SOURCE,
+        KURED_CLI_FLAGS_SOURCE,
     ),
     setting(
         "prefer_no_schedule_taint",
@@ -118,14 +124,14 @@ static SETTINGS: [Setting; 13] = [
         "false",
         "Whether nodes that are waiting for the reboot lock get a PreferNoSchedule taint until they have rebooted \
          (--prefer-no-schedule-taint).",
-        FLAGS_SOURCE,
+        KURED_CLI_FLAGS_SOURCE,
     ),
     setting(
         "force_reboot",
         Kind::Bool,
         "false",
         "Whether a node is rebooted even if its drain fails (--force-reboot).",
-        FLAGS_SOURCE,
+        KURED_CLI_FLAGS_SOURCE,
     ),
 ];
 
@@ -142,7 +148,7 @@ fn build_reboot_plan(values: &Values) -> Plan {
         Step::Transition(Transition::Reboot),
         // After the reboot, the node's agent restarts and finds that it still holds the lock.
         Step::Gate(node_ready(WATCHES)),
-        Step::Delay(StepPhase::Gate, LOCK_CHECK_DELAY.0, LOCK_CHECK_DELAY.1),
+        Step::Delay(StepPhase::Gate, LOCK_CHECK_DELAY_RANGE.0, LOCK_CHECK_DELAY_RANGE.1),
         Step::Uncordon,
         Step::Wait(StepPhase::Soak, values.span("lock_release_delay")),
     ];
@@ -161,7 +167,7 @@ fn build_reboot_plan(values: &Values) -> Plan {
         on_error: OnError {
             drain,
             api: Action::Retry(Span::secs(5)),
-            // A deleted node never releases the lock.
+            // kured's cluster-wide reboot lock is never released if the node that holds it is deleted.
             provision: Action::Hold,
             ..OnError::all(Action::StopRun)
         },

@@ -4,19 +4,19 @@ use crate::config::{Entry, Setting, Values};
 use crate::strategy::entry::{StrategyEntry, Target};
 use crate::strategy::machinery::parts::{SCRIPT_LOOKS, kubectl_drain_step, node_ready, swap_as_one};
 use crate::strategy::machinery::*;
-use crate::strategy::manual::shell::{DELETE_EMPTYDIR_DATA, FORCE};
+use crate::strategy::manual::shell::{DELETE_EMPTYDIR_DATA, DRAIN_FORCE_FLAG_SETTING};
 use crate::strategy::start::START;
 use crate::world::messages::fact::StepPhase;
 
 /// The `microk8s` strategy.
 pub static MICROK8S: StrategyEntry = StrategyEntry {
-    entry: &ENTRY,
+    entry: &MICROK8S_STRATEGY_INFO,
     build: |values| Box::new(Run::new(build_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: false,
 };
 
-static ENTRY: Entry = Entry {
+static MICROK8S_STRATEGY_INFO: Entry = Entry {
     name: "microk8s",
     about: "MicroK8s manual upgrade: drains each node, refreshes its snap and uncordons it, control-plane nodes first.",
     details: "MicroK8s is upgraded by a snap refresh, which stops a node's datastore, API server, controllers and \
@@ -24,13 +24,13 @@ static ENTRY: Entry = Entry {
               `kubectl drain`, with no timeout unless `drain_timeout` is set. rollproof simulates the dqlite \
               datastore as etcd.\n\nNot simulated: automatic refreshes by snapd, which do not drain and can hit all \
               nodes at once.",
-    settings: &SETTINGS,
-    sources: &[DOC, "canonical/microk8s issue 1022 (automatic snap refreshes)"],
+    settings: &MICROK8S_SETTINGS,
+    sources: &[MICROK8S_UPGRADE_DOCS_SOURCE, "canonical/microk8s issue 1022 (automatic snap refreshes)"],
 };
 
-const DOC: &str = "MicroK8s documentation, \"Upgrading a MicroK8s cluster\"";
+const MICROK8S_UPGRADE_DOCS_SOURCE: &str = "MicroK8s documentation, \"Upgrading a MicroK8s cluster\"";
 
-static SETTINGS: [Setting; 5] = [
+static MICROK8S_SETTINGS: [Setting; 5] = [
     START,
     setting(
         "drain_timeout",
@@ -39,7 +39,7 @@ static SETTINGS: [Setting; 5] = [
         "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
         "kubectl pkg/cmd/drain/drain.go",
     ),
-    FORCE,
+    DRAIN_FORCE_FLAG_SETTING,
     DELETE_EMPTYDIR_DATA,
     setting(
         "refresh",

@@ -12,21 +12,21 @@ use crate::world::messages::disturbance::MasterProcess;
 
 /// The `openshift-mco` strategy.
 pub static OPENSHIFT_MCO: StrategyEntry = StrategyEntry {
-    entry: &ENTRY,
+    entry: &OPENSHIFT_MCO_STRATEGY_INFO,
     build: |values| Box::new(Run::new(build_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: false,
 };
 
 /// The drain controller's retry schedule. Source: machine-config-operator pkg/controller/drain/drain_controller.go.
-const DRAIN_ATTEMPTS: Attempts =
+const DRAIN_RETRY_SCHEDULE: Attempts =
     Attempts { length: Span::secs(90), pause: Span::mins(1), slow_after: Span::mins(10), slow_pause: Span::mins(5) };
 
 /// Time from the start of a drain until an alert fires. Source: machine-config-operator
 /// pkg/controller/drain/drain_controller.go, drainTimeoutDuration.
 const DRAIN_ALERT_AFTER: Span = Span::mins(60);
 
-static ENTRY: Entry = Entry {
+static OPENSHIFT_MCO_STRATEGY_INFO: Entry = Entry {
     name: "openshift-mco",
     about: "OpenShift: updates the control-plane static pods, then drains and reboots the nodes of each \
             MachineConfigPool. Drains are retried indefinitely.",
@@ -38,14 +38,14 @@ static ENTRY: Entry = Entry {
          the first ten minutes, then five minutes apart. An alert fires after one hour. The etcd quorum guard allows \
          only one control-plane node to be down at a time, regardless of `max_unavailable`.\n\nNot simulated: \
          updating the node that runs the Machine Config Operator last.",
-    settings: &SETTINGS,
+    settings: &OPENSHIFT_MCO_SETTINGS,
     sources: &[
         "openshift/machine-config-operator pkg/controller/{node,drain}",
         "OpenShift documentation, \"Understanding OpenShift updates\"",
     ],
 };
 
-static SETTINGS: [Setting; 4] = [
+static OPENSHIFT_MCO_SETTINGS: [Setting; 4] = [
     START,
     setting(
         "max_unavailable",
@@ -61,7 +61,7 @@ static SETTINGS: [Setting; 4] = [
         "false",
         "Whether the worker MachineConfigPools are paused (spec.paused). If true, only control-plane nodes are \
          upgraded.",
-        DOC,
+        MACHINE_CONFIG_DOCS_SOURCE,
     ),
     setting(
         "reboot",
@@ -69,11 +69,11 @@ static SETTINGS: [Setting; 4] = [
         "true",
         "Whether the new configuration requires a node reboot. If false, only the kubelet restarts (node disruption \
          policy).",
-        DOC,
+        MACHINE_CONFIG_DOCS_SOURCE,
     ),
 ];
 
-const DOC: &str = "openshift/machine-config-operator docs/MachineConfigController.md";
+const MACHINE_CONFIG_DOCS_SOURCE: &str = "openshift/machine-config-operator docs/MachineConfigController.md";
 
 pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
     let rolled = |process: MasterProcess| {
@@ -89,7 +89,8 @@ pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
         let steps = vec![Step::Gate(whole.clone()), Step::Swap(swap), Step::Gate(whole)];
         Stage { template: false, ..Stage::of(process.name(), Groups::Masters, steps) }
     };
-    let how = DrainSettings { attempts: Some(DRAIN_ATTEMPTS), alert: Some(DRAIN_ALERT_AFTER), ..DrainSettings::new() };
+    let how =
+        DrainSettings { attempts: Some(DRAIN_RETRY_SCHEDULE), alert: Some(DRAIN_ALERT_AFTER), ..DrainSettings::new() };
     let restart = if values.flag("reboot") { Transition::Upgrade } else { Transition::Kubelet };
     let steps = vec![
         Step::Taint,

@@ -11,13 +11,13 @@ use crate::world::messages::fact::StepPhase;
 
 /// The `rancher` strategy.
 pub static RANCHER: StrategyEntry = StrategyEntry {
-    entry: &ENTRY,
+    entry: &RANCHER_STRATEGY_INFO,
     build: |values| Box::new(Run::new(build_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: false,
 };
 
-static ENTRY: Entry = Entry {
+static RANCHER_STRATEGY_INFO: Entry = Entry {
     name: "rancher",
     about: "Rancher provisioning (RKE2, K3s): upgrades control-plane nodes one at a time, then workers, all in place. \
             Does not drain by default.",
@@ -28,27 +28,27 @@ static ENTRY: Entry = Entry {
          together.\n\nUnless `drain` is set, nodes are not even cordoned. With `drain`, each node is cordoned and \
          drained first. A drain that times out is retried indefinitely; meanwhile the node stays cordoned and counts \
          against the concurrency limit.\n\nNot simulated: drain hooks and Windows nodes.",
-    settings: &SETTINGS,
+    settings: &RANCHER_SETTINGS,
     sources: &[
         "rancher/rancher pkg/capr/planner/planner.go: fullReconcile, calculateConcurrency",
         "rancher/rancher pkg/capr/planner/drain.go: drain",
-        DRAIN_SOURCE,
+        RANCHER_DRAIN_CODE_SOURCE,
     ],
 };
 
-const STRATEGY_SOURCE: &str = "rancher/rancher pkg/apis/rke.cattle.io/v1, ClusterUpgradeStrategy";
-const DASHBOARD_SOURCE: &str =
+const RANCHER_UPGRADE_STRATEGY_SOURCE: &str = "rancher/rancher pkg/apis/rke.cattle.io/v1, ClusterUpgradeStrategy";
+const DASHBOARD_DRAIN_OPTIONS_SOURCE: &str =
     "rancher/dashboard shell/edit/provisioning.cattle.io.cluster/tabs/upgrade/DrainOptions.vue";
-const DRAIN_SOURCE: &str = "rancher/rancher pkg/controllers/capr/machinedrain/machinedrain.go: getHelper";
+const RANCHER_DRAIN_CODE_SOURCE: &str = "rancher/rancher pkg/controllers/capr/machinedrain/machinedrain.go: getHelper";
 
-static SETTINGS: [Setting; 9] = [
+static RANCHER_SETTINGS: [Setting; 9] = [
     START,
     setting(
         "distribution",
         Kind::Choice(&["rke2", "k3s"]),
         "\"rke2\"",
         "Kubernetes distribution that the nodes run.",
-        STRATEGY_SOURCE,
+        RANCHER_UPGRADE_STRATEGY_SOURCE,
     ),
     setting(
         "worker_concurrency",
@@ -56,21 +56,21 @@ static SETTINGS: [Setting; 9] = [
         "1",
         "Number of worker nodes upgraded at a time (workerConcurrency). Percentages round up. 0 upgrades all workers \
          at once.",
-        STRATEGY_SOURCE,
+        RANCHER_UPGRADE_STRATEGY_SOURCE,
     ),
     setting(
         "drain",
         Kind::Bool,
         "false",
         "Whether nodes are cordoned and drained before they are upgraded (drainOptions.enabled).",
-        STRATEGY_SOURCE,
+        RANCHER_UPGRADE_STRATEGY_SOURCE,
     ),
     setting(
         "drain_timeout",
         SPAN,
         "\"2m\"",
         "Maximum duration of one attempt to drain a node (drainOptions.timeout). 0s means 10 minutes.",
-        DASHBOARD_SOURCE,
+        DASHBOARD_DRAIN_OPTIONS_SOURCE,
     ),
     setting(
         "own_grace",
@@ -79,7 +79,7 @@ static SETTINGS: [Setting; 9] = [
         "Whether drained pods get their own termination grace period (gracePeriod: -1). If false, the grace period \
          is 0, as when the Cluster object omits the field: the drain does not wait for preStop hooks, and up to \
          Kubernetes 1.21 they do not run.",
-        DASHBOARD_SOURCE,
+        DASHBOARD_DRAIN_OPTIONS_SOURCE,
     ),
     setting(
         "force",
@@ -87,14 +87,14 @@ static SETTINGS: [Setting; 9] = [
         "false",
         "Whether the drain may remove pods that have no controller (drainOptions.force). If false, a node with such \
          pods cannot be drained.",
-        DASHBOARD_SOURCE,
+        DASHBOARD_DRAIN_OPTIONS_SOURCE,
     ),
     setting(
         "delete_emptydir_data",
         Kind::Bool,
         "true",
         "Whether the drain may evict pods that use emptyDir volumes (drainOptions.deleteEmptyDirData).",
-        DASHBOARD_SOURCE,
+        DASHBOARD_DRAIN_OPTIONS_SOURCE,
     ),
     setting(
         "install",

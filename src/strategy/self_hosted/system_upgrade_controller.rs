@@ -12,7 +12,7 @@ use crate::world::messages::fact::StepPhase;
 
 /// The `system-upgrade-controller` strategy.
 pub static SYSTEM_UPGRADE_CONTROLLER: StrategyEntry = StrategyEntry {
-    entry: &ENTRY,
+    entry: &UPGRADE_CONTROLLER_STRATEGY_INFO,
     build: |values| Box::new(Run::new(build_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: false,
@@ -20,10 +20,10 @@ pub static SYSTEM_UPGRADE_CONTROLLER: StrategyEntry = StrategyEntry {
 
 /// Retry schedule of a Job's failed pods, whose backoff doubles from 10 s to 6 min. Estimate: 10 s at first, and 6 min
 /// once 5 min have passed. Source: kubernetes pkg/controller/job/job_controller.go, DefaultJobPodFailureBackOff.
-const JOB_BACKOFF: Attempts =
+const JOB_RETRY_SCHEDULE: Attempts =
     Attempts { length: Span::ZERO, pause: Span::secs(10), slow_after: Span::mins(5), slow_pause: Span::mins(6) };
 
-static ENTRY: Entry = Entry {
+static UPGRADE_CONTROLLER_STRATEGY_INFO: Entry = Entry {
     name: "system-upgrade-controller",
     about: "Rancher system-upgrade-controller: runs Jobs that upgrade K3s servers and then agents in place. Containers \
             keep running during the restart.",
@@ -36,7 +36,7 @@ static ENTRY: Entry = Entry {
          stays cordoned and keeps its concurrency slot. With `on_failure = \"retry_after_ttl\"`, the node is retried \
          after the failed Job has been cleaned up. The controller checks only the Job's result, not the health of \
          the cluster.",
-    settings: &SETTINGS,
+    settings: &UPGRADE_CONTROLLER_SETTINGS,
     sources: &[
         "rancher/system-upgrade-controller pkg/upgrade/{plan,job}",
         "rancher/system-upgrade-controller pkg/upgrade/handle_upgrade.go: Spec.Window, Status.Applying",
@@ -45,11 +45,12 @@ static ENTRY: Entry = Entry {
     ],
 };
 
-const EXAMPLE_SOURCE: &str = "rancher/system-upgrade-controller examples/k3s-upgrade.yaml";
-const WINDOW_SOURCE: &str = "rancher/system-upgrade-controller pkg/apis/upgrade.cattle.io/v1/types.go, TimeWindowSpec";
-const MANIFEST_SOURCE: &str = "rancher/system-upgrade-controller manifests/system-upgrade-controller.yaml";
+const K3S_EXAMPLE_PLAN_SOURCE: &str = "rancher/system-upgrade-controller examples/k3s-upgrade.yaml";
+const TIME_WINDOW_SPEC_SOURCE: &str =
+    "rancher/system-upgrade-controller pkg/apis/upgrade.cattle.io/v1/types.go, TimeWindowSpec";
+const CONTROLLER_MANIFEST_SOURCE: &str = "rancher/system-upgrade-controller manifests/system-upgrade-controller.yaml";
 
-static SETTINGS: [Setting; 13] = [
+static UPGRADE_CONTROLLER_SETTINGS: [Setting; 13] = [
     START,
     count(
         "server_concurrency",
@@ -57,7 +58,7 @@ static SETTINGS: [Setting; 13] = [
         "1",
         "nodes",
         "Number of K3s server nodes upgraded at a time (concurrency of the server Plan).",
-        EXAMPLE_SOURCE,
+        K3S_EXAMPLE_PLAN_SOURCE,
     ),
     count(
         "agent_concurrency",
@@ -65,14 +66,14 @@ static SETTINGS: [Setting; 13] = [
         "2",
         "nodes",
         "Number of K3s agent nodes upgraded at a time (concurrency of the agent Plan).",
-        EXAMPLE_SOURCE,
+        K3S_EXAMPLE_PLAN_SOURCE,
     ),
     setting(
         "drain",
         Kind::Bool,
         "true",
         "Whether K3s agent nodes are drained before they are upgraded. If false, they are only cordoned.",
-        EXAMPLE_SOURCE,
+        K3S_EXAMPLE_PLAN_SOURCE,
     ),
     setting(
         "drain_timeout",
@@ -95,7 +96,7 @@ static SETTINGS: [Setting; 13] = [
         "\"60s\"",
         "Time after a pod's deletion at which the drain stops waiting for it (drain.skipWaitForDeleteTimeout). 0s \
          waits for every pod.",
-        EXAMPLE_SOURCE,
+        K3S_EXAMPLE_PLAN_SOURCE,
     ),
     setting(
         "job_active_deadline",
@@ -103,10 +104,10 @@ static SETTINGS: [Setting; 13] = [
         "\"15m\"",
         "Maximum duration of a node's upgrade Job, regardless of its backoff limit (activeDeadlineSeconds). 0s means \
          no deadline.",
-        MANIFEST_SOURCE,
+        CONTROLLER_MANIFEST_SOURCE,
     ),
-    window_opens("window_start", WINDOW_SOURCE),
-    window_lasts("window_duration", WINDOW_SOURCE),
+    window_opens("window_start", TIME_WINDOW_SPEC_SOURCE),
+    window_lasts("window_duration", TIME_WINDOW_SPEC_SOURCE),
     setting(
         "install",
         SPAN,
@@ -127,7 +128,7 @@ static SETTINGS: [Setting; 13] = [
         SPAN,
         "\"15m\"",
         "Time after which a finished upgrade Job is deleted (ttlSecondsAfterFinished).",
-        MANIFEST_SOURCE,
+        CONTROLLER_MANIFEST_SOURCE,
     ),
 ];
 
@@ -142,7 +143,7 @@ fn build_upgrade_plan(values: &Values) -> Plan {
     let mut agent = vec![Step::Cordon];
     if values.flag("drain") {
         // A failed drain fails the Job's pod, and the next pod resumes the drain, until the Job's deadline.
-        let attempts = unless_zero(values, "drain_timeout").map(|length| Attempts { length, ..JOB_BACKOFF });
+        let attempts = unless_zero(values, "drain_timeout").map(|length| Attempts { length, ..JOB_RETRY_SCHEDULE });
         let skip_wait = unless_zero(values, "skip_wait_for_delete_timeout");
         let how = DrainSettings {
             timeout: deadline,
@@ -168,7 +169,8 @@ fn build_upgrade_plan(values: &Values) -> Plan {
     let agents = stage("agents", Groups::WorkersAsOne, agent, "agent_concurrency");
     let stages = vec![
         stage("servers", Groups::Masters, server, "server_concurrency"),
-        // The first agent Jobs were started together with the server Jobs, in the same window.
+        // The first K3s agent Jobs start together with the server Jobs, so they do not wait for another maintenance
+        // window.
         Stage { any_time: true, ..agents },
     ];
     let window = daily_window(values, "window_start", "window_duration", true);

@@ -12,7 +12,7 @@ use crate::world::messages::fact::StepPhase;
 
 /// The `talos-k8s` strategy: `talosctl upgrade-k8s`.
 pub static TALOS_K8S: StrategyEntry = StrategyEntry {
-    entry: &K8S_ENTRY,
+    entry: &TALOS_K8S_STRATEGY_INFO,
     build: |values| Box::new(Run::new(kubernetes_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: false,
@@ -20,7 +20,7 @@ pub static TALOS_K8S: StrategyEntry = StrategyEntry {
 
 /// The `talos-os` strategy: `talosctl upgrade`.
 pub static TALOS_OS: StrategyEntry = StrategyEntry {
-    entry: &OS_ENTRY,
+    entry: &TALOS_OS_STRATEGY_INFO,
     build: |values| Box::new(Run::new(os_upgrade_plan(values))),
     target: Target::Ignored,
     hides_etcd: false,
@@ -28,13 +28,13 @@ pub static TALOS_OS: StrategyEntry = StrategyEntry {
 
 /// The `talos-os-1.12` strategy: `talosctl upgrade` in Talos 1.12 and earlier.
 pub static TALOS_OS_1_12: StrategyEntry = StrategyEntry {
-    entry: &OS_1_12_ENTRY,
+    entry: &TALOS_OS_1_12_STRATEGY_INFO,
     build: |values| Box::new(Run::new(os_upgrade_plan(values))),
     target: Target::Ignored,
     hides_etcd: false,
 };
 
-static K8S_ENTRY: Entry = Entry {
+static TALOS_K8S_STRATEGY_INFO: Entry = Entry {
     name: "talos-k8s",
     about: "talosctl upgrade-k8s: upgrades each control-plane component on all nodes in turn, then every kubelet. Does \
             not drain nodes.",
@@ -44,38 +44,38 @@ static K8S_ENTRY: Entry = Entry {
               to.\n\nKubelets then restart one at a time, control-plane nodes first, while pods keep running. Each \
               node must be Ready at the new version within `kubelet_wait`. The first error stops the command, and \
               nothing is rolled back. etcd is not upgraded.",
-    settings: &K8S_SETTINGS,
+    settings: &TALOS_K8S_SETTINGS,
     sources: &[
         "siderolabs/talos pkg/cluster/kubernetes/{talos_managed,kubelet}.go",
         "siderolabs/talos cmd/talosctl/cmd/talos/upgrade-k8s.go",
     ],
 };
 
-const UPGRADE_K8S_SOURCE: &str = "siderolabs/talos cmd/talosctl/cmd/talos/upgrade-k8s.go";
-const TALOS_MANAGED_SOURCE: &str = "siderolabs/talos pkg/cluster/kubernetes/talos_managed.go";
+const TALOSCTL_UPGRADE_K8S_SOURCE: &str = "siderolabs/talos cmd/talosctl/cmd/talos/upgrade-k8s.go";
+const TALOS_K8S_UPGRADE_CODE_SOURCE: &str = "siderolabs/talos pkg/cluster/kubernetes/talos_managed.go";
 
-static K8S_SETTINGS: [Setting; 5] = [
+static TALOS_K8S_SETTINGS: [Setting; 5] = [
     START,
     setting(
         "upgrade_kubelet",
         Kind::Bool,
         "true",
         "Whether kubelets are upgraded after the control-plane components (--upgrade-kubelet).",
-        UPGRADE_K8S_SOURCE,
+        TALOSCTL_UPGRADE_K8S_SOURCE,
     ),
     setting(
         "pre_pull",
         SPAN,
         "\"1m\"",
         "Time taken to pull all images before the upgrade starts. 0s skips the pre-pull.",
-        UPGRADE_K8S_SOURCE,
+        TALOSCTL_UPGRADE_K8S_SOURCE,
     ),
     setting(
         "static_pod_wait",
         SPAN,
         "\"5m\"",
         "Maximum time for an upgraded static pod to become Ready.",
-        TALOS_MANAGED_SOURCE,
+        TALOS_K8S_UPGRADE_CODE_SOURCE,
     ),
     setting(
         "kubelet_wait",
@@ -86,7 +86,7 @@ static K8S_SETTINGS: [Setting; 5] = [
     ),
 ];
 
-static OS_ENTRY: Entry = Entry {
+static TALOS_OS_STRATEGY_INFO: Entry = Entry {
     name: "talos-os",
     about: "talosctl upgrade: installs a new Talos image, then drains and reboots each node in turn. Does not change \
             the Kubernetes version.",
@@ -95,11 +95,11 @@ static OS_ENTRY: Entry = Entry {
          reboot and leaves the node cordoned.\n\netcd health is not checked: a control-plane node reboots even if \
          another member is down, which can break quorum. Up to Talos 1.12 (`talos-os-1.12`, or `legacy = true`), the \
          command aborts unless every etcd member is healthy. etcd leadership is not moved before a reboot.",
-    settings: &OS_SETTINGS,
-    sources: OS_SOURCES,
+    settings: &TALOS_OS_SETTINGS,
+    sources: TALOS_OS_UPGRADE_SOURCES,
 };
 
-static OS_1_12_ENTRY: Entry = Entry {
+static TALOS_OS_1_12_STRATEGY_INFO: Entry = Entry {
     name: "talos-os-1.12",
     about: "talosctl upgrade up to Talos 1.12: requires healthy etcd, then each node drains itself and reboots even if \
             the drain fails.",
@@ -107,11 +107,11 @@ static OS_1_12_ENTRY: Entry = Entry {
               control-plane node aborts if any etcd member is unhealthy or if etcd has exactly two members. This \
               check does not account for nodes that are upgraded in parallel. Each node drains itself for at most \
               five minutes, with a termination grace period of 60 s, and reboots even if the drain fails.",
-    settings: &OS_1_12_SETTINGS,
-    sources: OS_SOURCES,
+    settings: &TALOS_OS_1_12_SETTINGS,
+    sources: TALOS_OS_UPGRADE_SOURCES,
 };
 
-const OS_SOURCES: &[&str] = &[
+const TALOS_OS_UPGRADE_SOURCES: &[&str] = &[
     "siderolabs/talos cmd/talosctl/cmd/talos/upgrade.go: upgradeViaLifecycleService, upgradeLegacy",
     "siderolabs/talos internal/app/lifecycle/lifecycle.go: Upgrade",
     "siderolabs/talos internal/app/machined/internal/server/v1alpha1/v1alpha1_server.go: Upgrade, Reboot",
@@ -119,10 +119,10 @@ const OS_SOURCES: &[&str] = &[
     "siderolabs/talos pkg/kubernetes/kubernetes.go",
 ];
 
-const UPGRADE_SOURCE: &str = "siderolabs/talos cmd/talosctl/cmd/talos/upgrade.go";
+const TALOSCTL_UPGRADE_SOURCE: &str = "siderolabs/talos cmd/talosctl/cmd/talos/upgrade.go";
 
-static OS_SETTINGS: [Setting; 6] = os_upgrade_settings("false");
-static OS_1_12_SETTINGS: [Setting; 6] = os_upgrade_settings("true");
+static TALOS_OS_SETTINGS: [Setting; 6] = os_upgrade_settings("false");
+static TALOS_OS_1_12_SETTINGS: [Setting; 6] = os_upgrade_settings("true");
 
 const fn os_upgrade_settings(legacy_default: &'static str) -> [Setting; 6] {
     [
@@ -132,16 +132,22 @@ const fn os_upgrade_settings(legacy_default: &'static str) -> [Setting; 6] {
             Kind::Bool,
             "true",
             "Whether each node is drained before it reboots (--drain).",
-            UPGRADE_SOURCE,
+            TALOSCTL_UPGRADE_SOURCE,
         ),
-        setting("drain_timeout", SPAN, "\"5m\"", "Maximum time to drain one node (--drain-timeout).", UPGRADE_SOURCE),
+        setting(
+            "drain_timeout",
+            SPAN,
+            "\"5m\"",
+            "Maximum time to drain one node (--drain-timeout).",
+            TALOSCTL_UPGRADE_SOURCE,
+        ),
         setting(
             "legacy",
             Kind::Bool,
             legacy_default,
             "Whether to use the upgrade procedure of Talos 1.12 and earlier (--legacy): every etcd member must be \
              healthy, and a node reboots even if its drain fails.",
-            UPGRADE_SOURCE,
+            TALOSCTL_UPGRADE_SOURCE,
         ),
         setting(
             "install",
@@ -156,7 +162,7 @@ const fn os_upgrade_settings(legacy_default: &'static str) -> [Setting; 6] {
             "1",
             "nodes",
             "Number of nodes passed to one `talosctl upgrade` command, which upgrades them in parallel.",
-            UPGRADE_SOURCE,
+            TALOSCTL_UPGRADE_SOURCE,
         ),
     ]
 }

@@ -15,16 +15,15 @@ use crate::world::store::{ApiError, Change, NodeObject, NodeReady, Phase, Store}
 use crate::world::tables::instance_index::InstanceIndex;
 use crate::world::testkit::small_spec;
 
-/// Latency of an API request.
 const API_LATENCY: Span = Span::millis(10);
 /// Time from an instance's termination until its replacement is launched.
-const LAUNCH_DELAY: Span = Span::secs(40);
+const REPLACEMENT_LAUNCH_DELAY: Span = Span::secs(40);
 /// Time from an instance's launch until its node registers.
 const BOOT_TIME: Span = Span::secs(60);
 /// Time from a node's registration until it is Ready.
-const READY_DELAY: Span = Span::secs(10);
+const NODE_READY_DELAY: Span = Span::secs(10);
 /// Time from a control-plane node becoming Ready until its static pods are Ready.
-const STATIC_POD_DELAY: Span = Span::secs(5);
+const STATIC_POD_READY_DELAY: Span = Span::secs(5);
 /// Limit on calls to the tool under test, to catch infinite loops. No test needs this many.
 const MAX_ACTOR_CALLS: u64 = 20_000;
 
@@ -37,47 +36,47 @@ pub(crate) struct Harness {
     pub(crate) instances: IdVec<NodeId, Instance>,
     pub(crate) static_pods: Vec<[StaticPod; 4]>,
     /// The etcd member list, which membership tests modify directly.
-    pub(crate) members: MemberList,
+    pub(crate) etcd_members: MemberList,
     /// Net number of instances added to each node pool.
-    grown: IdVec<PoolId, i32>,
+    pool_size_deltas: IdVec<PoolId, i32>,
     /// Bitmask of the control-plane nodes registered with the API load balancer.
-    balanced: u64,
-    draws: Draws,
-    pub(crate) api: Result<(), ApiError>,
+    load_balancer_target_mask: u64,
+    random_source: Draws,
+    pub(crate) api_availability: Result<(), ApiError>,
     /// Time from a pod's deletion until its object is gone.
-    pub(crate) leave: Span,
+    pub(crate) pod_termination_time: Span,
     /// If true, calls the tool under test at every poll even when nothing has changed, as the real tools do.
-    pub(crate) eager: bool,
+    pub(crate) polls_every_tick: bool,
     /// If true, new or restarted nodes and upgraded static pods never become Ready.
     pub(crate) broken_image: bool,
     /// If true, new instances never register as nodes.
     pub(crate) broken_boot: bool,
     pub(crate) actor: Box<dyn Actor>,
     /// Number of times the tool has been restarted. Responses to earlier processes are dropped.
-    process: u32,
-    pub(crate) wait: Wait,
+    tool_restart_count: u32,
+    pub(crate) wake_conditions: Wait,
     /// Number of calls to the tool under test so far.
-    pub(crate) calls: u64,
+    pub(crate) actor_calls: u64,
     pub(crate) log: Vec<(Time, String)>,
-    pub(crate) ended: Option<(Time, Result<(), String>)>,
-    pub(crate) orders: Orders,
-    changed: bool,
-    template: Version,
-    answers: Vec<Answer>,
+    pub(crate) outcome: Option<(Time, Result<(), String>)>,
+    pub(crate) actor_output: Orders,
+    cluster_changed: bool,
+    template_version: Version,
+    command_results: Vec<Answer>,
     events: Vec<(Time, u64, ScheduledAction)>,
-    sequence: u64,
+    event_sequence: u64,
 }
 
-/// Returns a spec with `masters` control-plane nodes and one pool of `workers` workers.
-pub(crate) fn cluster_spec(masters: u32, workers: u32) -> Spec {
+/// Returns a spec with `control_plane_nodes` control-plane nodes and one pool of `workers` workers.
+pub(crate) fn cluster_spec(control_plane_nodes: u32, workers: u32) -> Spec {
     let mut spec = small_spec();
-    spec.control_plane.replicas = masters;
+    spec.control_plane.replicas = control_plane_nodes;
     spec.pools[PoolId(0)].count = workers;
     spec.pools[PoolId(1)].count = 0;
     spec
 }
 
-pub(crate) fn secs(seconds: u64) -> Time {
+pub(crate) fn time_at_secs(seconds: u64) -> Time {
     Time::ZERO + Span::secs(seconds)
 }
 
@@ -92,27 +91,27 @@ impl Harness {
                 [StaticPod { version: spec.control_plane.from, ready: true, runs: true }; 4];
                 spec.control_plane.replicas as usize
             ],
-            members: MemberList::of(spec.control_plane.replicas),
-            grown: spec.pools.iter().map(|_| 0).collect(),
-            balanced: u64::MAX,
-            draws: Draws::new(1, Purpose::COUNT),
-            api: Ok(()),
-            leave: Span::secs(12),
-            eager: false,
+            etcd_members: MemberList::of(spec.control_plane.replicas),
+            pool_size_deltas: spec.pools.iter().map(|_| 0).collect(),
+            load_balancer_target_mask: u64::MAX,
+            random_source: Draws::new(1, Purpose::COUNT),
+            api_availability: Ok(()),
+            pod_termination_time: Span::secs(12),
+            polls_every_tick: false,
             broken_image: false,
             broken_boot: false,
             actor,
-            process: 0,
-            wait: Wait::until(Time::ZERO),
-            calls: 0,
+            tool_restart_count: 0,
+            wake_conditions: Wait::until(Time::ZERO),
+            actor_calls: 0,
             log: Vec::new(),
-            ended: None,
-            orders: Orders::default(),
-            changed: false,
-            template: spec.control_plane.from,
-            answers: Vec::new(),
+            outcome: None,
+            actor_output: Orders::default(),
+            cluster_changed: false,
+            template_version: spec.control_plane.from,
+            command_results: Vec::new(),
             events: Vec::new(),
-            sequence: 0,
+            event_sequence: 0,
             spec,
         };
         for master in 0..stage.spec.control_plane.replicas {
@@ -131,19 +130,19 @@ impl Harness {
         stage
     }
 
-    fn add_instance(&mut self, pool: Option<PoolId>, master: Option<MasterId>, slot: u32, label: String) -> NodeId {
-        let version = self.template;
+    fn add_instance(&mut self, pool: Option<PoolId>, replica: Option<MasterId>, slot: u32, label: String) -> NodeId {
+        let version = self.template_version;
         self.store.add_machine(NodeObject::unregistered());
         let zones = pool.map_or(self.spec.control_plane.zones, |pool| self.spec.pools[pool].zones);
         let (zone, detached, running) = (ZoneId(slot % zones.max(1)), false, true);
-        self.instances.push(Instance { pool, master, slot, zone, version, detached, running, label })
+        self.instances.push(Instance { pool, master: replica, slot, zone, version, detached, running, label })
     }
     pub(crate) fn node_id_by_name(&self, label: &str) -> NodeId {
         self.instances.entries().find(|(_, machine)| machine.label == label).expect("a machine of this label").0
     }
     pub(crate) fn apply_store_change(&mut self, change: &Change) -> Result<(), ApiError> {
         let result = self.store.apply(change, self.now).map(|_| ());
-        self.changed |= result.is_ok();
+        self.cluster_changed |= result.is_ok();
         result
     }
     fn register_node(&mut self, node: NodeId) {
@@ -180,20 +179,20 @@ impl Harness {
     }
     /// Makes the API server available (`Ok`), or makes every request fail with the given error.
     pub(crate) fn set_api_availability(&mut self, api: Result<(), ApiError>) {
-        self.api = api;
-        self.changed = true;
+        self.api_availability = api;
+        self.cluster_changed = true;
     }
     /// Sets the readiness of all static pods on a control-plane node.
-    pub(crate) fn set_static_pods_ready(&mut self, master: MasterId, ready: bool) {
-        for pod in &mut self.static_pods[master.index()] {
+    pub(crate) fn set_static_pods_ready(&mut self, replica: MasterId, ready: bool) {
+        for pod in &mut self.static_pods[replica.index()] {
             pod.ready = ready;
         }
-        self.changed = true;
+        self.cluster_changed = true;
     }
     /// Schedules `action` to run at time `at`.
     pub(crate) fn schedule_action(&mut self, at: Time, action: impl FnOnce(&mut Harness) + 'static) {
-        self.sequence += 1;
-        self.events.push((at, self.sequence, Box::new(action)));
+        self.event_sequence += 1;
+        self.events.push((at, self.event_sequence, Box::new(action)));
     }
 
     /// Runs until `limit` or until the tool under test finishes.
@@ -201,10 +200,11 @@ impl Harness {
         loop {
             let polled = self.next_poll_time();
             let happening = self.events.iter().map(|(at, order, _)| (*at, *order)).min();
-            let call = [polled, self.wait.alarm.map(|alarm| alarm.max(self.now))].into_iter().flatten().min();
+            let call =
+                [polled, self.wake_conditions.alarm.map(|alarm| alarm.max(self.now))].into_iter().flatten().min();
             let next = [happening.map(|(at, _)| at), call].into_iter().flatten().min();
-            let Some(next) = next.filter(|next| *next <= limit && self.ended.is_none()) else {
-                self.now = if self.ended.is_none() { limit } else { self.now };
+            let Some(next) = next.filter(|next| *next <= limit && self.outcome.is_none()) else {
+                self.now = if self.outcome.is_none() { limit } else { self.now };
                 return;
             };
             self.now = next;
@@ -212,7 +212,7 @@ impl Harness {
                 let index = self.events.iter().position(|(a, o, _)| (*a, *o) == (at, order)).expect("just seen");
                 let (_, _, script) = self.events.swap_remove(index);
                 script(self);
-                if self.answers.is_empty() {
+                if self.command_results.is_empty() {
                     continue;
                 }
             }
@@ -231,12 +231,12 @@ impl Harness {
 
     /// Returns the individual reasons for waiting that the tool under test gave in its last call.
     pub(crate) fn wait_reasons(&self) -> Vec<NotYet> {
-        self.orders.blocked.iter().flat_map(NotYet::each).cloned().collect()
+        self.actor_output.blocked.iter().flat_map(NotYet::each).cloned().collect()
     }
 
     fn next_poll_time(&self) -> Option<Time> {
-        let polls = self.wait.looks();
-        match (self.changed, self.eager) {
+        let polls = self.wake_conditions.looks();
+        match (self.cluster_changed, self.polls_every_tick) {
             (true, _) => polls.map(|(poll, _)| poll.from(self.now)).min(),
             (false, true) => polls.map(|(poll, _)| poll.after(self.now)).min(),
             (false, false) => None,
@@ -244,35 +244,35 @@ impl Harness {
     }
 
     fn call_actor_and_run_commands(&mut self) {
-        self.calls += 1;
-        assert!(self.calls < MAX_ACTOR_CALLS, "the actor is called without end:\n{}", self.transcript());
-        self.changed = false;
-        let answers = std::mem::take(&mut self.answers);
+        self.actor_calls += 1;
+        assert!(self.actor_calls < MAX_ACTOR_CALLS, "the actor is called without end:\n{}", self.transcript());
+        self.cluster_changed = false;
+        let answers = std::mem::take(&mut self.command_results);
         let mut census = InstanceIndex::default();
         self.instances.iter().for_each(|it| census.add(it.pool, it.slot, it.running && !it.detached));
         let seen = Reported {
             now: self.now,
-            api: self.api,
+            api: self.api_availability,
             spec: &self.spec,
             goal: Goal::of(&self.spec.control_plane),
             flattered: false,
-            members: self.members,
+            members: self.etcd_members,
             mark: None,
             fleet: None,
             store: &self.store,
             instances: &self.instances,
-            census: &census,
+            instance_index: &census,
             static_pods: &self.static_pods,
             traffic: None,
-            refused: &[],
-            grown: &self.grown,
-            rebalanced: &[],
+            refused_launches: &[],
+            pool_size_deltas: &self.pool_size_deltas,
+            rebalanced_out: &[],
             workers_only: false,
-            balanced: self.balanced,
-            draws: &self.draws,
+            api_lb_target_mask: self.load_balancer_target_mask,
+            random_source: &self.random_source,
         };
         let mut orders = Orders::default();
-        self.wait = self.actor.act(&seen, &answers, &mut orders);
+        self.wake_conditions = self.actor.act(&seen, &answers, &mut orders);
         for (unit, phase, begins) in &orders.phases {
             let name = self.timeline_unit_name(*unit);
             self.append_log_line(format!("{} {} {name}", if *begins { "begin" } else { "end  " }, phase.name()));
@@ -288,9 +288,9 @@ impl Harness {
                 Ok(()) => "completed".to_owned(),
                 Err(why) => format!("failed: {why}"),
             });
-            self.ended = Some((self.now, result));
+            self.outcome = Some((self.now, result));
         }
-        self.orders = orders;
+        self.actor_output = orders;
     }
 
     fn execute_command(&mut self, number: u32, command: Command) {
@@ -309,17 +309,17 @@ impl Harness {
             Command::Deliver(app, delivery) => Change::Deliver { app, delivery },
             Command::UntaintForUpdate(node) => Change::PreferNoSchedule { node, tainted: false },
             Command::IncludeInBalancers(node) => Change::ExcludeFromBalancers { node, excluded: false },
-            Command::DeregisterServer(master) => return self.balanced &= !(1 << master.0),
+            Command::DeregisterServer(master) => return self.load_balancer_target_mask &= !(1 << master.0),
             Command::DeregisterNode(_) | Command::Connect(_) | Command::InjectFault(_) => return,
             Command::Snapshot | Command::Restore => {
                 self.schedule_action(self.now + API_LATENCY, move |stage| {
-                    stage.answers.push(Answer { order: number, result: Ok(()) })
+                    stage.command_results.push(Answer { order: number, result: Ok(()) })
                 });
                 return;
             }
             Command::MoveLeader { to, .. } => {
-                self.members.leader = to.or(self.members.leader);
-                self.changed = true;
+                self.etcd_members.leader = to.or(self.etcd_members.leader);
+                self.cluster_changed = true;
                 return;
             }
             Command::RemoveMember(master) => {
@@ -340,7 +340,7 @@ impl Harness {
             | Command::StopNodeProcess { .. } => return,
             Command::StartNodeProcess { node, process } => {
                 if process == NodeProcess::Kubelet {
-                    self.schedule_action(self.now + STATIC_POD_DELAY, move |stage| stage.register_node(node));
+                    self.schedule_action(self.now + STATIC_POD_READY_DELAY, move |stage| stage.register_node(node));
                 }
                 return;
             }
@@ -349,17 +349,17 @@ impl Harness {
                 return;
             }
             Command::SetTemplate { version, .. } => {
-                self.template = version;
+                self.template_version = version;
                 return;
             }
             Command::Terminate(node) => return self.terminate(node),
             Command::Detach(node) => {
                 self.instances[node].detached = true;
-                self.changed = true;
+                self.cluster_changed = true;
                 return self.launch_replacement(node);
             }
         };
-        let process = self.process;
+        let process = self.tool_restart_count;
         self.schedule_action(self.now + API_LATENCY, move |stage| stage.serve_api_request(process, number, &change));
     }
 
@@ -367,64 +367,64 @@ impl Harness {
     fn execute_instance_command(&mut self, command: Command) {
         match command {
             Command::Grow { pool, slot } => {
-                self.grown[pool] += 1;
-                self.schedule_action(self.now + LAUNCH_DELAY, move |stage| {
+                self.pool_size_deltas[pool] += 1;
+                self.schedule_action(self.now + REPLACEMENT_LAUNCH_DELAY, move |stage| {
                     let label = format!("{}-{}", stage.spec.pools[pool].name, slot + 1);
                     stage.boot_instance(Some(pool), None, slot, label);
                 });
             }
-            Command::GrowMasters { slot } => self.schedule_action(self.now + LAUNCH_DELAY, move |stage| {
+            Command::GrowMasters { slot } => self.schedule_action(self.now + REPLACEMENT_LAUNCH_DELAY, move |stage| {
                 let master = MasterId::from_index(stage.static_pods.len());
-                stage.static_pods.push([StaticPod { version: stage.template, ready: false, runs: false }; 4]);
+                stage.static_pods.push([StaticPod { version: stage.template_version, ready: false, runs: false }; 4]);
                 stage.boot_instance(None, Some(master), slot, format!("master-{}", master.0 + 1));
             }),
             Command::Retire(node) => {
                 if let Some(pool) = self.instances[node].pool {
-                    self.grown[pool] -= 1;
+                    self.pool_size_deltas[pool] -= 1;
                 }
                 self.instances[node].detached = true;
                 self.terminate(node);
             }
             Command::Reimage(node) => {
-                self.instances[node].version = self.template;
+                self.instances[node].version = self.template_version;
                 self.reboot(node);
             }
             Command::Reboot(node) => self.reboot(node),
             Command::SwapStaticPod { master, process, version } => {
                 self.static_pods[master.index()][process as usize].ready = false;
-                self.changed = true;
+                self.cluster_changed = true;
                 if self.broken_image {
                     return;
                 }
-                self.schedule_action(self.now + STATIC_POD_DELAY, move |stage| {
+                self.schedule_action(self.now + STATIC_POD_READY_DELAY, move |stage| {
                     stage.static_pods[master.index()][process as usize] =
                         StaticPod { version, ready: true, runs: true };
-                    stage.changed = true;
+                    stage.cluster_changed = true;
                 });
             }
             _ => {}
         }
-        self.changed = true;
+        self.cluster_changed = true;
     }
 
-    fn remove_etcd_member(&mut self, command_id: u32, master: MasterId) {
-        let voters = self.members.voters & !(1 << master.0);
+    fn remove_etcd_member(&mut self, command_id: u32, replica: MasterId) {
+        let voters = self.etcd_members.voters & !(1 << replica.0);
         let ready = |member: u32| self.static_pods[member as usize][MasterProcess::Etcd as usize].ready;
         let healthy = (0..u64::BITS).filter(|member| voters & (1 << member) != 0 && ready(*member)).count() as u32;
         let result = if healthy > voters.count_ones() / 2 { Ok(()) } else { Err(ApiError::Members) };
         if result.is_ok() {
-            self.members.voters = voters;
-            self.static_pods[master.index()][MasterProcess::Etcd as usize].ready = false;
-            self.changed = true;
+            self.etcd_members.voters = voters;
+            self.static_pods[replica.index()][MasterProcess::Etcd as usize].ready = false;
+            self.cluster_changed = true;
         }
-        self.answers.push(Answer { order: command_id, result });
+        self.command_results.push(Answer { order: command_id, result });
     }
 
     fn reboot(&mut self, node: NodeId) {
         self.set_node_ready(node, NodeReady::False);
         self.schedule_action(self.now + BOOT_TIME, move |stage| stage.register_node(node));
         if !self.broken_image {
-            self.schedule_action(self.now + BOOT_TIME + READY_DELAY, move |stage| {
+            self.schedule_action(self.now + BOOT_TIME + NODE_READY_DELAY, move |stage| {
                 stage.set_node_ready(node, NodeReady::True)
             });
         }
@@ -432,27 +432,27 @@ impl Harness {
 
     /// Simulates the tool crashing now and restarting as `actor` at time `at`.
     pub(crate) fn restart_tool(&mut self, actor: Box<dyn Actor>, at: Time) {
-        self.process += 1;
-        (self.actor, self.wait) = (actor, Wait::until(at));
-        self.answers.clear();
+        self.tool_restart_count += 1;
+        (self.actor, self.wake_conditions) = (actor, Wait::until(at));
+        self.command_results.clear();
     }
 
     fn serve_api_request(&mut self, tool_process_id: u32, command_id: u32, change: &Change) {
-        let result = self.api.and_then(|()| self.apply_store_change(change));
+        let result = self.api_availability.and_then(|()| self.apply_store_change(change));
         if let (Ok(()), Change::Evict { pod, .. } | Change::DeletePod { pod, .. }) = (result, change) {
             let pod = *pod;
-            self.schedule_action(self.now + self.leave, move |stage| {
+            self.schedule_action(self.now + self.pod_termination_time, move |stage| {
                 let _ = stage.apply_store_change(&Change::RemovePod { pod });
             });
         }
-        if tool_process_id == self.process {
-            self.answers.push(Answer { order: command_id, result });
+        if tool_process_id == self.tool_restart_count {
+            self.command_results.push(Answer { order: command_id, result });
         }
     }
 
     fn terminate(&mut self, node: NodeId) {
         self.instances[node].running = false;
-        self.changed = true;
+        self.cluster_changed = true;
         if let Some(master) = self.instances[node].master {
             self.set_static_pods_ready(master, false);
         }
@@ -463,15 +463,15 @@ impl Harness {
 
     fn launch_replacement(&mut self, old: NodeId) {
         let gone = self.instances[old].clone();
-        self.schedule_action(self.now + LAUNCH_DELAY, move |stage| {
+        self.schedule_action(self.now + REPLACEMENT_LAUNCH_DELAY, move |stage| {
             let label = format!("{}-2", gone.label);
             stage.boot_instance(gone.pool, gone.master, gone.slot, label);
         });
     }
 
-    fn boot_instance(&mut self, pool: Option<PoolId>, master: Option<MasterId>, slot: u32, label: String) {
-        let node = self.add_instance(pool, master, slot, label);
-        self.changed = true;
+    fn boot_instance(&mut self, pool: Option<PoolId>, replica: Option<MasterId>, slot: u32, label: String) {
+        let node = self.add_instance(pool, replica, slot, label);
+        self.cluster_changed = true;
         if self.broken_boot {
             return;
         }
@@ -479,14 +479,15 @@ impl Harness {
         if self.broken_image {
             return;
         }
-        self.schedule_action(self.now + BOOT_TIME + READY_DELAY, move |stage| {
+        self.schedule_action(self.now + BOOT_TIME + NODE_READY_DELAY, move |stage| {
             stage.set_node_ready(node, NodeReady::True)
         });
-        if let Some(master) = master {
-            self.schedule_action(self.now + BOOT_TIME + READY_DELAY + STATIC_POD_DELAY, move |stage| {
-                stage.static_pods[master.index()] = [StaticPod { version: stage.template, ready: true, runs: true }; 4];
-                stage.members.voters |= 1 << master.0;
-                stage.changed = true;
+        if let Some(replica) = replica {
+            self.schedule_action(self.now + BOOT_TIME + NODE_READY_DELAY + STATIC_POD_READY_DELAY, move |stage| {
+                stage.static_pods[replica.index()] =
+                    [StaticPod { version: stage.template_version, ready: true, runs: true }; 4];
+                stage.etcd_members.voters |= 1 << replica.0;
+                stage.cluster_changed = true;
             });
         }
     }

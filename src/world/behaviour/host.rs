@@ -6,41 +6,41 @@
 pub struct Need {
     /// The Kubernetes 1.x minor version that introduces the requirement.
     pub minor: u16,
-    /// What fails if the requirement is not met.
+    /// What fails on a node whose host does not meet the requirement.
     pub what: &'static str,
-    /// What to do on each node before upgrading.
+    /// How to meet the requirement on each node before upgrading.
     pub help: &'static str,
 }
 
-const fn requirement(minor: u16, description: &'static str, help: &'static str) -> Need {
+const fn host_requirement(minor: u16, description: &'static str, help: &'static str) -> Need {
     Need { minor, what: description, help }
 }
 
 /// The host requirements up to Kubernetes 1.36, sorted by minor version. Sources: the releases' changelogs;
 /// `pkg/kubelet/apis/config/v1beta1/defaults.go` (failCgroupV1), `cmd/kubelet/app/options`.
 pub static OF_HOSTS: [Need; 4] = [
-    requirement(
+    host_requirement(
         24,
         "the kubelet no longer supports Docker Engine (dockershim) and fails to start with dockershim flags such as \
          --network-plugin",
         "switch nodes to containerd, CRI-O or cri-dockerd, and remove the dockershim flags from the kubelet",
     ),
-    requirement(
+    host_requirement(
         27,
         "the kubelet fails to start if the --container-runtime flag is set",
         "remove --container-runtime from the kubelet's systemd unit and from kubeadm-flags.env",
     ),
-    requirement(
+    host_requirement(
         35,
         "the kubelet fails to start on nodes with cgroup v1, or if the --pod-infra-container-image flag is set",
         "move nodes to cgroup v2 (`stat -fc %T /sys/fs/cgroup` prints cgroup2fs) or set failCgroupV1: false, and \
          remove --pod-infra-container-image from kubeadm-flags.env",
     ),
-    requirement(36, "containerd 1.x is no longer supported", "upgrade nodes to containerd 2.0 or later"),
+    host_requirement(36, "containerd 1.x is no longer supported", "upgrade nodes to containerd 2.0 or later"),
 ];
 
-/// The host requirements from Kubernetes 1.37 on. The length of [`OF_HOSTS`] is part of its public type.
-static LATER_REQUIREMENTS: &[Need] = &[requirement(
+/// The host requirements from Kubernetes 1.37 on. Kept apart from [`OF_HOSTS`], whose array length is public API.
+static HOST_REQUIREMENTS_SINCE_1_37: &[Need] = &[host_requirement(
     37,
     "the kubelet fails to start with cAdvisor flags such as --containerd or --machine-id-file, and pods with \
          different SELinux labels can no longer share a volume on one node (SELinuxMount)",
@@ -50,7 +50,7 @@ static LATER_REQUIREMENTS: &[Need] = &[requirement(
 
 /// All known host requirements, sorted by minor version.
 pub(crate) fn host_requirements() -> impl Iterator<Item = &'static Need> {
-    OF_HOSTS.iter().chain(LATER_REQUIREMENTS)
+    OF_HOSTS.iter().chain(HOST_REQUIREMENTS_SINCE_1_37)
 }
 
 #[cfg(test)]

@@ -155,7 +155,7 @@ impl Behaviour {
     #[inline(always)]
     pub fn of(version: Version) -> Behaviour {
         let since = |minor| version.at_least(1, minor);
-        // For fixes that were backported to a patch release of an older minor version.
+        // Detects a patch release of an older minor version that contains a backported fix.
         let patched = |minor, patch| (Version::new(1, minor, patch)..Version::new(1, minor + 1, 0)).contains(&version);
         Behaviour {
             node_monitor_grace: Span::secs(if since(32) { 50 } else { 40 }),

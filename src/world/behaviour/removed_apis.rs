@@ -11,57 +11,61 @@ pub struct RemovedApi {
     pub name: &'static str,
     /// The first Kubernetes 1.x minor version that no longer serves this API.
     pub minor: u16,
-    /// The API version or feature that replaces it.
+    /// The API version or feature that replaces the removed API.
     pub instead: &'static str,
 }
 
-const fn removed_in(name: &'static str, minor: u16, replacement: &'static str) -> RemovedApi {
-    RemovedApi { name, minor, instead: replacement }
+const fn removed_api_entry(
+    group_version_kind: &'static str,
+    removed_in_minor: u16,
+    replacement: &'static str,
+) -> RemovedApi {
+    RemovedApi { name: group_version_kind, minor: removed_in_minor, instead: replacement }
 }
 
 /// Removed APIs that real controllers, ingresses and webhooks have used, oldest first.
 pub static REMOVED_APIS: [RemovedApi; 33] = [
-    removed_in("extensions/v1beta1/Deployment", 16, "apps/v1"),
-    removed_in("extensions/v1beta1/DaemonSet", 16, "apps/v1"),
-    removed_in("extensions/v1beta1/ReplicaSet", 16, "apps/v1"),
-    removed_in("extensions/v1beta1/NetworkPolicy", 16, "networking.k8s.io/v1"),
-    removed_in("extensions/v1beta1/PodSecurityPolicy", 16, "policy/v1beta1"),
-    removed_in("apps/v1beta1/Deployment", 16, "apps/v1"),
-    removed_in("apps/v1beta2/Deployment", 16, "apps/v1"),
-    removed_in("apps/v1beta2/StatefulSet", 16, "apps/v1"),
-    removed_in("extensions/v1beta1/Ingress", 22, "networking.k8s.io/v1"),
-    removed_in("networking.k8s.io/v1beta1/Ingress", 22, "networking.k8s.io/v1"),
-    removed_in("apiextensions.k8s.io/v1beta1/CustomResourceDefinition", 22, "apiextensions.k8s.io/v1"),
-    removed_in(
+    removed_api_entry("extensions/v1beta1/Deployment", 16, "apps/v1"),
+    removed_api_entry("extensions/v1beta1/DaemonSet", 16, "apps/v1"),
+    removed_api_entry("extensions/v1beta1/ReplicaSet", 16, "apps/v1"),
+    removed_api_entry("extensions/v1beta1/NetworkPolicy", 16, "networking.k8s.io/v1"),
+    removed_api_entry("extensions/v1beta1/PodSecurityPolicy", 16, "policy/v1beta1"),
+    removed_api_entry("apps/v1beta1/Deployment", 16, "apps/v1"),
+    removed_api_entry("apps/v1beta2/Deployment", 16, "apps/v1"),
+    removed_api_entry("apps/v1beta2/StatefulSet", 16, "apps/v1"),
+    removed_api_entry("extensions/v1beta1/Ingress", 22, "networking.k8s.io/v1"),
+    removed_api_entry("networking.k8s.io/v1beta1/Ingress", 22, "networking.k8s.io/v1"),
+    removed_api_entry("apiextensions.k8s.io/v1beta1/CustomResourceDefinition", 22, "apiextensions.k8s.io/v1"),
+    removed_api_entry(
         "admissionregistration.k8s.io/v1beta1/ValidatingWebhookConfiguration",
         22,
         "admissionregistration.k8s.io/v1",
     ),
-    removed_in(
+    removed_api_entry(
         "admissionregistration.k8s.io/v1beta1/MutatingWebhookConfiguration",
         22,
         "admissionregistration.k8s.io/v1",
     ),
-    removed_in("rbac.authorization.k8s.io/v1beta1/ClusterRole", 22, "rbac.authorization.k8s.io/v1"),
-    removed_in("coordination.k8s.io/v1beta1/Lease", 22, "coordination.k8s.io/v1"),
-    removed_in("certificates.k8s.io/v1beta1/CertificateSigningRequest", 22, "certificates.k8s.io/v1"),
-    removed_in("apiregistration.k8s.io/v1beta1/APIService", 22, "apiregistration.k8s.io/v1"),
-    removed_in("scheduling.k8s.io/v1beta1/PriorityClass", 22, "scheduling.k8s.io/v1"),
-    removed_in("storage.k8s.io/v1beta1/StorageClass", 22, "storage.k8s.io/v1"),
-    removed_in("storage.k8s.io/v1beta1/CSIDriver", 22, "storage.k8s.io/v1"),
-    removed_in("storage.k8s.io/v1beta1/VolumeAttachment", 22, "storage.k8s.io/v1"),
-    removed_in("batch/v1beta1/CronJob", 25, "batch/v1"),
-    removed_in("discovery.k8s.io/v1beta1/EndpointSlice", 25, "discovery.k8s.io/v1"),
-    removed_in("events.k8s.io/v1beta1/Event", 25, "events.k8s.io/v1"),
-    removed_in("autoscaling/v2beta1/HorizontalPodAutoscaler", 25, "autoscaling/v2"),
-    removed_in("policy/v1beta1/PodDisruptionBudget", 25, "policy/v1"),
-    removed_in("policy/v1beta1/PodSecurityPolicy", 25, "Pod Security Admission"),
-    removed_in("node.k8s.io/v1beta1/RuntimeClass", 25, "node.k8s.io/v1"),
-    removed_in("flowcontrol.apiserver.k8s.io/v1beta1/FlowSchema", 26, "flowcontrol.apiserver.k8s.io/v1"),
-    removed_in("autoscaling/v2beta2/HorizontalPodAutoscaler", 26, "autoscaling/v2"),
-    removed_in("storage.k8s.io/v1beta1/CSIStorageCapacity", 27, "storage.k8s.io/v1"),
-    removed_in("flowcontrol.apiserver.k8s.io/v1beta2/FlowSchema", 29, "flowcontrol.apiserver.k8s.io/v1"),
-    removed_in("flowcontrol.apiserver.k8s.io/v1beta3/FlowSchema", 32, "flowcontrol.apiserver.k8s.io/v1"),
+    removed_api_entry("rbac.authorization.k8s.io/v1beta1/ClusterRole", 22, "rbac.authorization.k8s.io/v1"),
+    removed_api_entry("coordination.k8s.io/v1beta1/Lease", 22, "coordination.k8s.io/v1"),
+    removed_api_entry("certificates.k8s.io/v1beta1/CertificateSigningRequest", 22, "certificates.k8s.io/v1"),
+    removed_api_entry("apiregistration.k8s.io/v1beta1/APIService", 22, "apiregistration.k8s.io/v1"),
+    removed_api_entry("scheduling.k8s.io/v1beta1/PriorityClass", 22, "scheduling.k8s.io/v1"),
+    removed_api_entry("storage.k8s.io/v1beta1/StorageClass", 22, "storage.k8s.io/v1"),
+    removed_api_entry("storage.k8s.io/v1beta1/CSIDriver", 22, "storage.k8s.io/v1"),
+    removed_api_entry("storage.k8s.io/v1beta1/VolumeAttachment", 22, "storage.k8s.io/v1"),
+    removed_api_entry("batch/v1beta1/CronJob", 25, "batch/v1"),
+    removed_api_entry("discovery.k8s.io/v1beta1/EndpointSlice", 25, "discovery.k8s.io/v1"),
+    removed_api_entry("events.k8s.io/v1beta1/Event", 25, "events.k8s.io/v1"),
+    removed_api_entry("autoscaling/v2beta1/HorizontalPodAutoscaler", 25, "autoscaling/v2"),
+    removed_api_entry("policy/v1beta1/PodDisruptionBudget", 25, "policy/v1"),
+    removed_api_entry("policy/v1beta1/PodSecurityPolicy", 25, "Pod Security Admission"),
+    removed_api_entry("node.k8s.io/v1beta1/RuntimeClass", 25, "node.k8s.io/v1"),
+    removed_api_entry("flowcontrol.apiserver.k8s.io/v1beta1/FlowSchema", 26, "flowcontrol.apiserver.k8s.io/v1"),
+    removed_api_entry("autoscaling/v2beta2/HorizontalPodAutoscaler", 26, "autoscaling/v2"),
+    removed_api_entry("storage.k8s.io/v1beta1/CSIStorageCapacity", 27, "storage.k8s.io/v1"),
+    removed_api_entry("flowcontrol.apiserver.k8s.io/v1beta2/FlowSchema", 29, "flowcontrol.apiserver.k8s.io/v1"),
+    removed_api_entry("flowcontrol.apiserver.k8s.io/v1beta3/FlowSchema", 32, "flowcontrol.apiserver.k8s.io/v1"),
 ];
 
 /// Looks up a removed API by its `group/version/kind` name.

@@ -41,20 +41,21 @@ use crate::world::traffic::Traffic;
 pub struct NeverHealthy {
     /// Name of the workload with unschedulable pods.
     pub app: String,
-    /// Number of pods that were scheduled.
+    /// Number of the workload's pods that could be scheduled.
     pub placed: u32,
-    /// Desired number of pods.
+    /// The workload's desired number of pods.
     pub replicas: u32,
     /// The scheduler's reason for the first pod that could not be scheduled.
     pub why: String,
 }
 
-/// The reason of a [`NeverHealthy`] whose pods need the same volume on different nodes.
+/// The [`NeverHealthy`] reason for pods that need the same ReadWriteOnce volume on different nodes.
 pub(super) const SHARED_VOLUME_REASON: &str =
     "the pods share one ReadWriteOnce volume, which is attached to another node";
 
 impl NeverHealthy {
-    /// Suggests a fix for a message that contains this error. Takes text because a failed proof keeps only the message.
+    /// Suggests a fix for this error, given a message that contains it. Takes text because a failed verification keeps
+    /// only the message.
     pub fn fix_for(message: &str) -> &'static str {
         if message.contains(Filter::Spread.describe_rejected_nodes()) {
             "tainted control-plane nodes count as topology domains too: raise `max_skew`, or set \
@@ -76,7 +77,7 @@ impl World {
         World::with_layout(spec, Arc::default(), seed)
     }
 
-    /// A cluster at time zero, in the state that `layout` describes.
+    /// Creates a cluster in steady state at time zero, with the nodes and pods that `layout` describes.
     pub(crate) fn with_layout(spec: Arc<Spec>, layout: Arc<ClusterLayout>, seed: u64) -> Result<World, NeverHealthy> {
         let mut world = World::without_nodes(spec, layout, seed);
         world.add_control_plane_nodes();
@@ -128,31 +129,31 @@ impl World {
             schedulers: Schedulers::new(Vec::new()),
             kubelets: Kubelets::new(),
             proxies: Proxies::default(),
-            routers: Routers::default(),
-            masters: CopyOnWrite::default(),
+            ingress_controllers: Routers::default(),
+            control_plane: CopyOnWrite::default(),
             kubelet_clients: CopyOnWrite::default(),
             client_kinds: CopyOnWrite::default(),
-            flattered: false,
+            validation_always_passes: false,
             changes: Changes::default(),
-            machines_changed: 0,
+            node_change_count: 0,
             spec,
-            draws,
+            random_source: draws,
             store,
             watches,
             net,
             serving,
-            pulses,
-            rules,
-            runtimes,
-            targets,
-            out,
+            node_heartbeats: pulses,
+            proxy_rules: rules,
+            container_runtimes: runtimes,
+            balancer_targets: targets,
+            effects: out,
             etcd,
             api,
             balancers,
             cloud,
             static_pods,
-            joins: Joins::default(),
-            member_orders: PendingMemberChanges::default(),
+            control_plane_joins: Joins::default(),
+            etcd_member_changes: PendingMemberChanges::default(),
             backups: EtcdBackups::default(),
             traffic,
             probes: Probes::default(),
@@ -179,23 +180,24 @@ impl World {
             for component in [Component::ControllerManager, Component::Scheduler] {
                 elected[component as usize].push(clients[component as usize]);
             }
-            self.masters.push(ControlPlaneReplica { node: NodeId(master.0), elected: clients });
+            self.control_plane.push(ControlPlaneReplica { node: NodeId(master.0), leader_election_clients: clients });
         }
         let [managers, schedulers] = elected;
         self.controllers = Controllers::new(managers);
         self.schedulers = Schedulers::new(schedulers);
         for slot in 0..replicas {
             let (label, master) = (format!("master-{}", slot + 1), Some(MasterId(slot)));
-            // Reports and fault targets identify a control-plane node by this label, so it does not get its real name.
+            // Reports and fault targets identify a control-plane node by its `master-N` label, so its real node name is
+            // not used.
             self.add_instance(Instance { master, label, ..self.initial_instance(None, slot) }, 0, true);
         }
     }
 
     /// Creates the API clients of a control-plane node's controller manager and scheduler.
-    pub(super) fn add_leader_election_clients(&mut self, master: MasterId, version: Version) -> [ClientId; 2] {
+    pub(super) fn add_leader_election_clients(&mut self, replica: MasterId, version: Version) -> [ClientId; 2] {
         [Component::ControllerManager, Component::Scheduler].map(|component| {
-            let name = Name::new("elected").part(component as u64).part(u64::from(master.0));
-            self.add_client(ClientKind::Elected(component, master), name, Route::Local(master), version)
+            let name = Name::new("elected").part(component as u64).part(u64::from(replica.0));
+            self.add_client(ClientKind::Elected(component, replica), name, Route::Local(replica), version)
         })
     }
 
@@ -231,10 +233,10 @@ impl World {
         let name = Name::new(group).part(u64::from(slot)).part(u64::from(incarnation));
         let node = self.cloud.add(instance, name);
         self.net.add(is_powered);
-        let phase = self.draws.at(Purpose::Phase as u16, name, 0).span_below(LEASE_RENEW);
-        self.pulses.add(Time::ZERO + phase);
-        self.rules.add();
-        self.runtimes.add();
+        let phase = self.random_source.at(Purpose::Phase as u16, name, 0).span_below(LEASE_RENEW);
+        self.node_heartbeats.add(Time::ZERO + phase);
+        self.proxy_rules.add();
+        self.container_runtimes.add();
         let added = self.store.add_machine(NodeObject::unregistered());
         self.store.set_zone(added, self.cloud.instances()[added].zone);
         let beside = master.filter(|_| !self.spec.control_plane.kubelets_balanced);
@@ -267,7 +269,7 @@ impl World {
         outside
             || webhooks
             || self.spec.groups.iter().any(|group| {
-                let hosts = |app| self.store.layout().group_allows(&self.spec, app, pool);
+                let hosts = |app| self.store.layout().node_group_allows_workload(&self.spec, app, pool);
                 let here = match group.place {
                     Place::Pool(place) => pool == Some(place),
                     Place::App(app) => hosts(app),
@@ -314,7 +316,7 @@ impl World {
     }
 
     fn initial_leader(&self, component: Component) -> MasterId {
-        let mut draw = self.draws.at(Purpose::Placement as u16, Name::new("lease").part(component as u64), 0);
+        let mut draw = self.random_source.at(Purpose::Placement as u16, Name::new("lease").part(component as u64), 0);
         MasterId(draw.below(u64::from(self.spec.control_plane.replicas)) as u32)
     }
 
@@ -346,10 +348,10 @@ impl World {
         let from = self.spec.control_plane.from;
         for node in self.cloud.instances().ids() {
             if self.spec.asks_about_leases() {
-                let first = self.pulses.next(node, Time::ZERO);
+                let first = self.node_heartbeats.next(node, Time::ZERO);
                 self.kubelets.renews(node, first, &mut ctx!(self));
             } else {
-                self.pulses.set(node, true, Time::ZERO);
+                self.node_heartbeats.set(node, true, Time::ZERO);
             }
             let pods = self.store.pods_on(node).to_vec();
             for pod in pods.iter().filter(|pod| self.store.pods().now(**pod).phase == Phase::Running) {
@@ -357,40 +359,40 @@ impl World {
             }
             self.kubelets.begin(node, &pods, &mut ctx!(self));
             if self.proxies.client(node).is_some() {
-                self.rules.set(node, self.store.revision());
+                self.proxy_rules.set(node, self.store.revision());
                 self.proxies.begin(node, self.cloud.instances()[node].version, &mut ctx!(self));
             }
         }
         for pod in self.store.pods().ids() {
-            self.routers.begin(pod, &mut ctx!(self));
+            self.ingress_controllers.begin(pod, &mut ctx!(self));
         }
         let (manager, scheduler) =
             (self.initial_leader(Component::ControllerManager), self.initial_leader(Component::Scheduler));
-        self.api.leads(Component::ControllerManager, self.masters[manager].elected[0], true);
-        self.api.leads(Component::Scheduler, self.masters[scheduler].elected[1], true);
+        self.api.leads(Component::ControllerManager, self.control_plane[manager].leader_election_clients[0], true);
+        self.api.leads(Component::Scheduler, self.control_plane[scheduler].leader_election_clients[1], true);
         self.controllers.begin(manager, &mut ctx!(self));
         self.schedulers.begin(scheduler, &mut ctx!(self));
-        self.balancers.begin(from, self.masters[manager].elected[0], &mut ctx!(self));
+        self.balancers.begin(from, self.control_plane[manager].leader_election_clients[0], &mut ctx!(self));
         for app in self.spec.apps.ids() {
-            self.balancers.publish_targets(app, self.targets.of_mut(app));
+            self.balancers.publish_targets(app, self.balancer_targets.of_mut(app));
         }
-        // Discard the at-risk events that traffic emitted while the cluster was still empty and had no targets.
-        self.out.facts.retain(|fact| !matches!(fact, Fact::ExposureBegan { .. }));
+        // Discard the traffic-at-risk trace events emitted during setup, when the cluster had no pods or targets yet.
+        self.effects.facts.retain(|fact| !matches!(fact, Fact::ExposureBegan { .. }));
         self.traffic = Traffic::begin(&mut ctx!(self));
         for node in self.cloud.instances().ids() {
             let (name, pool) = (self.cloud.name(node), self.cloud.instances()[node].pool);
             self.traffic.name_node(node, name, pool, &mut ctx!(self));
         }
         self.probes = Probes::begin(&mut ctx!(self));
-        self.out.notices.retain(|notice| !only_repeats_initial_state(notice));
+        self.effects.notices.retain(|notice| !is_redundant_startup_notice(notice));
         self.flush_effects();
         // Start-up emits one notification per pod. No later step needs that much buffer capacity.
-        self.out.notices.shrink_to_fit();
+        self.effects.notices.shrink_to_fit();
     }
 }
 
 /// Whether a notification emitted during start-up only repeats what the initial shared state already contains.
-fn only_repeats_initial_state(notice: &crate::world::messages::effects::Notice) -> bool {
+fn is_redundant_startup_notice(notice: &crate::world::messages::effects::Notice) -> bool {
     use crate::world::messages::effects::Notice;
     matches!(
         notice,

@@ -19,13 +19,13 @@ enum DispatchOutcome {
     /// The command is an API write, and the API will respond.
     Write(Change),
     /// The command succeeded or failed immediately.
-    Over(Outcome),
+    Finished(Outcome),
     /// The command is in progress. The code that completes it sends the response.
-    UnderWay,
+    InProgress,
 }
 
 impl World {
-    /// Creates the API client of an operator's tool. `rate` is its (QPS, burst) limit.
+    /// Creates the API client of an upgrade tool or other external agent. `rate` is its (QPS, burst) limit.
     pub fn add_operator(&mut self, actor: ActorId, rate: (u32, u32)) -> ClientId {
         let version = self.spec.control_plane.to;
         let name = crate::base::Name::new("operator").part(actor.index() as u64);
@@ -40,7 +40,7 @@ impl World {
     pub fn reported(&mut self, client: ClientId, pods: &mut Vec<[StaticPod; 4]>) -> Result<(), ApiError> {
         pods.clear();
         let serves = self.etcd.serving_predicate();
-        for master in self.masters.ids() {
+        for master in self.control_plane.ids() {
             let pod =
                 |process, ready, runs| StaticPod { version: self.static_pods.started(master, process), ready, runs };
             let (manager, scheduler) = (self.controllers.is_running(master), self.schedulers.is_running(master));
@@ -54,12 +54,13 @@ impl World {
         self.api.probe(client, &mut ctx!(self))
     }
 
-    /// Whether an operator's failed API request could succeed on retry even if the cluster does not change.
+    /// Whether an upgrade tool's failed API request could succeed on retry even if the cluster does not change.
     pub fn may_answer(&mut self, client: ClientId) -> bool {
         self.api.may_answer(client, &ctx!(self))
     }
 
-    /// Builds the view of the cluster that an upgrade tool or autoscaler sees, from the results of `reported`.
+    /// Builds the view of the cluster that an upgrade tool or autoscaler sees. `api` and `static_pods` are the results
+    /// of calling `reported`.
     pub fn view<'a>(&'a self, api: Result<(), ApiError>, static_pods: &'a [[StaticPod; 4]]) -> Reported<'a> {
         Reported {
             now: self.now,
@@ -67,19 +68,19 @@ impl World {
             spec: &self.spec,
             goal: Goal::of(&self.spec.control_plane),
             members: self.etcd.member_list(),
-            flattered: self.flattered,
-            mark: (!self.changes.are_of_machines()).then_some(self.machines_changed),
+            flattered: self.validation_always_passes,
+            mark: (!self.changes.are_of_machines()).then_some(self.node_change_count),
             fleet: Some(self.cloud.fleet()),
             store: &self.store,
             instances: self.cloud.instances(),
-            census: self.cloud.instance_index(),
+            instance_index: self.cloud.instance_index(),
             static_pods,
-            refused: self.cloud.refused(),
-            grown: self.cloud.grown_by(),
-            rebalanced: self.cloud.removed_by_rebalancing(),
+            refused_launches: self.cloud.refused(),
+            pool_size_deltas: self.cloud.grown_by(),
+            rebalanced_out: self.cloud.removed_by_rebalancing(),
             workers_only: false,
-            balanced: self.api.balanced(),
-            draws: &self.draws,
+            api_lb_target_mask: self.api.balanced(),
+            random_source: &self.random_source,
             traffic: Some(&self.traffic),
         }
     }
@@ -90,12 +91,12 @@ impl World {
         let to = ReplyTo::Actor { actor, order };
         match self.dispatch_command(command, to) {
             DispatchOutcome::Write(change) => {
-                self.out.requests.push(Request { client, change, reply: Reply::Always(to) })
+                self.effects.requests.push(Request { client, change, reply: Reply::Always(to) })
             }
-            DispatchOutcome::Over(result) => {
-                self.out.queue.push(self.now, Event::Answer { to, result });
+            DispatchOutcome::Finished(result) => {
+                self.effects.queue.push(self.now, Event::Answer { to, result });
             }
-            DispatchOutcome::UnderWay => {}
+            DispatchOutcome::InProgress => {}
         }
         self.flush_effects();
     }
@@ -128,21 +129,21 @@ impl World {
             Command::RestartRollout(app) => return DispatchOutcome::Write(Change::NewTemplate { app }),
             Command::Deliver(app, delivery) => return DispatchOutcome::Write(Change::Deliver { app, delivery }),
             Command::Connect(node) | Command::InstallKubelet { node, .. } if !self.net.reaches(node) => {
-                return DispatchOutcome::Over(Err(ApiError::Timeout));
+                return DispatchOutcome::Finished(Err(ApiError::Timeout));
             }
-            Command::Connect(_) => return DispatchOutcome::Over(Ok(())),
+            Command::Connect(_) => return DispatchOutcome::Finished(Ok(())),
             Command::InstallKubelet { node, version } => self.install_kubelet(node, version),
-            Command::InjectFault(fault) => _ = self.out.queue.push(self.now, Event::Fault(fault)),
-            Command::Snapshot => return DispatchOutcome::Over(self.take_etcd_snapshot()),
+            Command::InjectFault(fault) => _ = self.effects.queue.push(self.now, Event::Fault(fault)),
+            Command::Snapshot => return DispatchOutcome::Finished(self.take_etcd_snapshot()),
             Command::Restore => {
                 return self
                     .start_etcd_restore(Some(reply_to))
-                    .map_or_else(|error| DispatchOutcome::Over(Err(error)), |()| DispatchOutcome::UnderWay);
+                    .map_or_else(|error| DispatchOutcome::Finished(Err(error)), |()| DispatchOutcome::InProgress);
             }
             Command::RemoveMember(master) => {
                 self.api.retire_managed_replica(master, &mut ctx!(self));
                 self.submit_member_change(MemberChange::Remove(master), MemberChangeRequester::Operator(reply_to));
-                return DispatchOutcome::UnderWay;
+                return DispatchOutcome::InProgress;
             }
             Command::MoveLeader { from, to: reply_to } => self.etcd.move_leader(from, reply_to, &mut ctx!(self)),
             Command::DeregisterServer(master) => self.api.deregister(master, &mut ctx!(self)),
@@ -168,7 +169,7 @@ impl World {
             }
         }
         self.changes.all();
-        DispatchOutcome::Over(Ok(()))
+        DispatchOutcome::Finished(Ok(()))
     }
 
     fn install_kubelet(&mut self, node: NodeId, version: Version) {
@@ -179,81 +180,81 @@ impl World {
     }
 
     /// Starts a static pod from its replaced manifest, with new API connections.
-    pub(super) fn start_static_pod(&mut self, master: MasterId, process: MasterProcess) {
+    pub(super) fn start_static_pod(&mut self, replica: MasterId, process: MasterProcess) {
         if let MasterProcess::ControllerManager | MasterProcess::Scheduler = process {
-            let machine = self.cloud.instances()[self.masters[master].node].version;
-            let version = self.static_pods.starts(master, process, machine);
-            let [manager, scheduler] = self.masters[master].elected;
+            let machine = self.cloud.instances()[self.control_plane[replica].node].version;
+            let version = self.static_pods.starts(replica, process, machine);
+            let [manager, scheduler] = self.control_plane[replica].leader_election_clients;
             let client = if process == MasterProcess::Scheduler { scheduler } else { manager };
             self.api.client_stops(client, &mut ctx!(self));
             self.api.client_starts(client, version, &mut ctx!(self));
         }
-        self.start_process(master, process);
+        self.start_process(replica, process);
         self.changes.all();
     }
 
     /// Whether a control-plane process is running.
-    pub(super) fn is_process_running(&self, master: MasterId, process: MasterProcess) -> bool {
+    pub(super) fn is_process_running(&self, replica: MasterId, process: MasterProcess) -> bool {
         match process {
-            MasterProcess::Etcd => self.etcd.is_running(master),
-            MasterProcess::ApiServer => self.api.is_running(master),
-            MasterProcess::ControllerManager => self.controllers.is_running(master),
-            MasterProcess::Scheduler => self.schedulers.is_running(master),
+            MasterProcess::Etcd => self.etcd.is_running(replica),
+            MasterProcess::ApiServer => self.api.is_running(replica),
+            MasterProcess::ControllerManager => self.controllers.is_running(replica),
+            MasterProcess::Scheduler => self.schedulers.is_running(replica),
         }
     }
 
-    pub(super) fn stop_process(&mut self, master: MasterId, process: MasterProcess, signal: Signal) {
+    pub(super) fn stop_process(&mut self, replica: MasterId, process: MasterProcess, signal: Signal) {
         match process {
-            MasterProcess::Etcd => self.etcd.signal(master, signal, &mut ctx!(self)),
-            MasterProcess::ApiServer => self.api.signal(master, signal, &mut ctx!(self)),
+            MasterProcess::Etcd => self.etcd.signal(replica, signal, &mut ctx!(self)),
+            MasterProcess::ApiServer => self.api.signal(replica, signal, &mut ctx!(self)),
             MasterProcess::ControllerManager => {
-                self.stop_elected_component(master, Component::ControllerManager, signal)
+                self.stop_elected_component(replica, Component::ControllerManager, signal)
             }
-            MasterProcess::Scheduler => self.stop_elected_component(master, Component::Scheduler, signal),
+            MasterProcess::Scheduler => self.stop_elected_component(replica, Component::Scheduler, signal),
         }
     }
 
     /// Signals a controller manager or scheduler, and closes its connection to the local API server.
-    pub(super) fn stop_elected_component(&mut self, master: MasterId, component: Component, signal: Signal) {
+    pub(super) fn stop_elected_component(&mut self, replica: MasterId, component: Component, signal: Signal) {
         match component {
-            Component::ControllerManager => self.controllers.signal(master, signal, &mut ctx!(self)),
-            Component::Scheduler => self.schedulers.signal(master, signal, &mut ctx!(self)),
+            Component::ControllerManager => self.controllers.signal(replica, signal, &mut ctx!(self)),
+            Component::Scheduler => self.schedulers.signal(replica, signal, &mut ctx!(self)),
         }
-        let client = self.masters[master].elected[component as usize];
+        let client = self.control_plane[replica].leader_election_clients[component as usize];
         self.api.process_is(client, false, &mut ctx!(self));
     }
 
-    pub(super) fn start_process(&mut self, master: MasterId, process: MasterProcess) {
-        let node = self.masters[master].node;
+    pub(super) fn start_process(&mut self, replica: MasterId, process: MasterProcess) {
+        let node = self.control_plane[replica].node;
         let in_the_way = match process {
-            MasterProcess::ApiServer => self.api.holds_port(master),
+            MasterProcess::ApiServer => self.api.holds_port(replica),
             MasterProcess::Etcd | MasterProcess::ControllerManager | MasterProcess::Scheduler => {
-                self.is_process_running(master, process)
+                self.is_process_running(replica, process)
             }
         };
         if in_the_way || !self.net.host(node).powered {
             return;
         }
-        let version = self.static_pods.starts(master, process, self.cloud.instances()[node].version);
+        let version = self.static_pods.starts(replica, process, self.cloud.instances()[node].version);
         match process {
             MasterProcess::Etcd => {
                 let version = self.etcd_version(version);
-                self.etcd.start(master, version, &mut ctx!(self));
+                self.etcd.start(replica, version, &mut ctx!(self));
             }
-            MasterProcess::ApiServer => self.api.start(master, node, version, &mut ctx!(self)),
+            MasterProcess::ApiServer => self.api.start(replica, node, version, &mut ctx!(self)),
             MasterProcess::ControllerManager => {
-                self.start_elected_component(master, Component::ControllerManager, version)
+                self.start_elected_component(replica, Component::ControllerManager, version)
             }
-            MasterProcess::Scheduler => self.start_elected_component(master, Component::Scheduler, version),
+            MasterProcess::Scheduler => self.start_elected_component(replica, Component::Scheduler, version),
         }
     }
 
-    fn start_elected_component(&mut self, master: MasterId, component: Component, version: Version) {
-        let client = self.masters[master].elected[component as usize];
+    fn start_elected_component(&mut self, replica: MasterId, component: Component, version: Version) {
+        let client = self.control_plane[replica].leader_election_clients[component as usize];
         self.api.process_is(client, true, &mut ctx!(self));
         match component {
-            Component::ControllerManager => self.controllers.start(master, version, &mut ctx!(self)),
-            Component::Scheduler => self.schedulers.start(master, version, &mut ctx!(self)),
+            Component::ControllerManager => self.controllers.start(replica, version, &mut ctx!(self)),
+            Component::Scheduler => self.schedulers.start(replica, version, &mut ctx!(self)),
         }
     }
 

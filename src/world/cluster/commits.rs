@@ -14,7 +14,7 @@ impl World {
         if self.probes.owns(request) {
             return self.on_probe_etcd_result(request, result);
         }
-        if self.member_orders.is_member_change(request) {
+        if self.etcd_member_changes.is_member_change(request) {
             return self.on_member_change_result(request, result);
         }
         let Some((server, change)) = self.api.stored(request, result, &mut ctx!(self)) else { return };
@@ -23,7 +23,7 @@ impl World {
             let (version, _) = self.api.server(server);
             self.store.evicts_as(&Behaviour::of(version));
         }
-        let result = self.commit(&change);
+        let result = self.commit_to_store(&change);
         if result.is_ok() {
             self.notify_status_overwritten(request, &change);
         }
@@ -49,9 +49,9 @@ impl World {
     }
 
     /// Applies a change to the store now, and publishes it to watchers and observers.
-    pub(super) fn commit(&mut self, change: &Change) -> Outcome {
+    pub(super) fn commit_to_store(&mut self, change: &Change) -> Outcome {
         if let Change::Renew { node } = change {
-            self.pulses.renewed(*node, self.now);
+            self.node_heartbeats.renewed(*node, self.now);
             return Ok(());
         }
         let before = self.store.revision();
@@ -61,20 +61,20 @@ impl World {
                 self.record_status_heartbeat(change);
                 self.publish_latest_write();
                 if self.operators.is_some() {
-                    self.reconcile_touched_applications();
+                    self.reconcile_apps_affected_by_write();
                 }
                 Ok(())
             }
             Err(error) => {
                 if let Change::Evict { pod, .. } = change {
-                    self.out.facts.push(Fact::EvictionRefused { pod: *pod, error });
+                    self.effects.facts.push(Fact::EvictionRefused { pod: *pod, error });
                 }
                 Err(error)
             }
         }
     }
 
-    /// Passes the latest write on to all that follow the store.
+    /// Publishes the latest committed write to watch clients, load balancers and polling upgrade tools.
     #[inline]
     pub(super) fn publish_latest_write(&mut self) {
         let (kinds, proxies) = (&self.client_kinds, &self.proxies);
@@ -93,7 +93,7 @@ impl World {
             _ => return,
         };
         if self.spec.asks_about_leases() {
-            self.pulses.renewed(node, self.now);
+            self.node_heartbeats.renewed(node, self.now);
         }
     }
 
@@ -104,7 +104,7 @@ impl World {
             match touched {
                 Touched::Node(node) => {
                     nodes = true;
-                    self.balancers.recheck_announced_addresses(node, &mut ctx!(self));
+                    self.balancers.recheck_l2_announcements(node, &mut ctx!(self));
                     (self.changes.any, self.changes.machines) = (true, true);
                 }
                 Touched::Pod(pod) => {
@@ -135,7 +135,7 @@ impl World {
 
     /// Emits the trace events for a committed change.
     fn trace_commit(&mut self, change: &Change, before: Revision) {
-        let (store, facts) = (&self.store, &mut self.out.facts);
+        let (store, facts) = (&self.store, &mut self.effects.facts);
         let pod_before = |pod: PodId| store.pods().at(pod, before);
         let leaves = |pod: PodId| match store.pods().now(pod).gone {
             true => Some(Fact::PodGone { pod }),

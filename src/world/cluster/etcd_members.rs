@@ -10,28 +10,28 @@ use crate::world::store::ApiError;
 
 /// First request id for etcd membership changes. Synthetic probes use the next higher bit, and API clients count up
 /// from zero.
-const FIRST_REQUEST_ID: u32 = 1 << 30;
+const FIRST_MEMBER_CHANGE_REQUEST_ID: u32 = 1 << 30;
 
 /// The requester of an etcd membership change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum MemberChangeRequester {
     /// An upgrade tool or another agent outside the cluster.
     Operator(ReplyTo),
-    /// A control-plane node that is joining.
+    /// A new control-plane node that is adding its own etcd member.
     Join(MasterId),
 }
 
 /// etcd membership changes that are waiting for a result.
 #[derive(Clone, Debug, Default)]
 pub(super) struct PendingMemberChanges {
-    next: u32,
+    next_request_number: u32,
     waiting: Vec<(RequestId, MemberChangeRequester)>,
 }
 
 impl PendingMemberChanges {
     /// Whether `request` is an etcd membership change.
     pub(super) fn is_member_change(&self, request: RequestId) -> bool {
-        request.0 & FIRST_REQUEST_ID != 0
+        request.0 & FIRST_MEMBER_CHANGE_REQUEST_ID != 0
     }
 }
 
@@ -42,17 +42,20 @@ impl World {
         let Some(master) = self.etcd.add_place(&mut ctx!(self)) else { return };
         debug_assert_eq!(
             master.index(),
-            self.masters.len(),
+            self.control_plane.len(),
             "a control-plane node was added to the simulation out of index order"
         );
         let (instance, incarnation) = self.cloud.grown_master(master, slot, zone);
         let version = instance.version;
         let elected = self.add_leader_election_clients(master, version);
-        self.masters.push(ControlPlaneReplica { node: NodeId::from_index(self.cloud.instances().len()), elected });
+        self.control_plane.push(ControlPlaneReplica {
+            node: NodeId::from_index(self.cloud.instances().len()),
+            leader_election_clients: elected,
+        });
         self.controllers.add_master(elected[0]);
         self.schedulers.add_master(elected[1]);
         self.static_pods.add_master(version);
-        self.api.add_server(self.masters[master].node, version, false, &ctx!(self));
+        self.api.add_server(self.control_plane[master].node, version, false, &ctx!(self));
         let node = self.add_instance(instance, incarnation, false);
         self.cloud.surged(node, &ctx!(self));
         self.cloud.launched(node, &mut ctx!(self));
@@ -60,10 +63,11 @@ impl World {
 
     /// Submits a membership change to etcd on behalf of `requester`.
     pub(super) fn submit_member_change(&mut self, change: MemberChange, requester: MemberChangeRequester) {
-        let request = RequestId(FIRST_REQUEST_ID | self.member_orders.next);
-        self.member_orders.next = (self.member_orders.next + 1) & (FIRST_REQUEST_ID - 1);
+        let request = RequestId(FIRST_MEMBER_CHANGE_REQUEST_ID | self.etcd_member_changes.next_request_number);
+        self.etcd_member_changes.next_request_number =
+            (self.etcd_member_changes.next_request_number + 1) & (FIRST_MEMBER_CHANGE_REQUEST_ID - 1);
         // Register the request first, because its result may arrive during the call below.
-        self.member_orders.waiting.push((request, requester));
+        self.etcd_member_changes.waiting.push((request, requester));
         if let Err(refusal) = self.etcd.reconfigure(change, request, &mut ctx!(self)) {
             // kubeadm treats "member already exists" as success.
             let there = refusal == MemberRefusal::Exists && self.etcd.standing(change.member()).is_some();
@@ -79,13 +83,15 @@ impl World {
     /// Delivers the result of an etcd membership change to its requester.
     pub(super) fn on_member_change_result(&mut self, request: RequestId, result: Outcome) {
         self.changes.all();
-        let waiting = &mut self.member_orders.waiting;
+        let waiting = &mut self.etcd_member_changes.waiting;
         let Some(place) = waiting.iter().position(|(id, _)| *id == request) else { return };
         match waiting.swap_remove(place).1 {
             MemberChangeRequester::Operator(to) => {
-                self.out.queue.push(self.now, Event::Answer { to, result });
+                self.effects.queue.push(self.now, Event::Answer { to, result });
             }
-            MemberChangeRequester::Join(master) => self.joins.answered(master, result.is_ok(), &mut ctx!(self)),
+            MemberChangeRequester::Join(master) => {
+                self.control_plane_joins.answered(master, result.is_ok(), &mut ctx!(self))
+            }
         }
     }
 }

@@ -47,7 +47,7 @@ impl World {
             Disturbance::Overload { master, wait } => self.api.set_queue(master, wait),
             Disturbance::BalancerLags(by) => self.api.balancer_lags(by),
             Disturbance::BalancerFlaps { master, turns } => self.api.balancer_flaps(master, turns, &mut ctx!(self)),
-            Disturbance::Flatter { false_health } => self.flattered = false_health,
+            Disturbance::Flatter { false_health } => self.validation_always_passes = false_health,
             Disturbance::EtcdFull { full } => self.api.set_etcd_full(full, &mut ctx!(self)),
             Disturbance::SlowDisk { master, fsync } => self.etcd.set_slow_disk(master, fsync, &mut ctx!(self)),
             Disturbance::EtcdPeers { master, linked } => self.set_etcd_peer_link(master, linked),
@@ -82,19 +82,19 @@ impl World {
     }
 
     /// Connects all load-balanced API clients to one API server.
-    pub(crate) fn pin_clients_to_api_server(&mut self, master: MasterId) {
-        self.api.pin_clients_to(master, &mut ctx!(self));
+    pub(crate) fn pin_clients_to_api_server(&mut self, server_id: MasterId) {
+        self.api.pin_clients_to(server_id, &mut ctx!(self));
         self.flush_effects();
     }
 
-    fn set_clock_speed(&mut self, master: MasterId, speed_percent: u32) {
-        self.controllers.set_pace(master, speed_percent);
-        self.schedulers.set_pace(master, speed_percent);
+    fn set_clock_speed(&mut self, replica: MasterId, speed_percent: u32) {
+        self.controllers.set_pace(replica, speed_percent);
+        self.schedulers.set_pace(replica, speed_percent);
     }
 
-    fn set_node_slowdown(&mut self, node: NodeId, factor: u32) {
-        self.kubelets.set_pace(node, factor);
-        self.traffic.set_slow(node, factor > 1, &mut ctx!(self));
+    fn set_node_slowdown(&mut self, node: NodeId, slowdown_factor: u32) {
+        self.kubelets.set_pace(node, slowdown_factor);
+        self.traffic.set_slow(node, slowdown_factor > 1, &mut ctx!(self));
     }
 
     fn crash_pod(&mut self, pod: PodId) {
@@ -104,17 +104,17 @@ impl World {
 
     fn set_network_link(&mut self, node: NodeId, linked: bool) {
         self.net.host_mut(node).linked = linked;
-        self.out.notices.push(Notice::HostChanged(node));
+        self.effects.notices.push(Notice::HostChanged(node));
     }
 
-    fn set_etcd_peer_link(&mut self, master: MasterId, linked: bool) {
-        let node = self.masters[master].node;
+    fn set_etcd_peer_link(&mut self, member: MasterId, linked: bool) {
+        let node = self.control_plane[member].node;
         self.net.host_mut(node).peers = linked;
-        self.out.notices.push(Notice::HostChanged(node));
+        self.effects.notices.push(Notice::HostChanged(node));
     }
 
-    fn set_kubelet_failed(&mut self, node: NodeId, fails: bool) {
-        if fails {
+    fn set_kubelet_failed(&mut self, node: NodeId, is_failed: bool) {
+        if is_failed {
             self.stop_node_process(node, NodeProcess::Kubelet);
             self.kubelets.set_flaw(node, Some(KubeletFlaw::NeverStarts));
         } else {
@@ -130,7 +130,7 @@ impl World {
     }
 
     fn delete_pod(&mut self, pod: PodId) {
-        let done = self.commit(&Change::DeletePod { pod, grace: None });
+        let done = self.commit_to_store(&Change::DeletePod { pod, grace: None });
         debug_assert!(
             done.is_ok() || self.store.pods().now(pod).gone,
             "the simulated API server failed to delete a pod that still exists"
@@ -156,7 +156,7 @@ impl World {
         match from_etcd {
             true => {
                 self.net.etcd_cut = is_partitioned;
-                for master in self.masters.ids() {
+                for master in self.control_plane.ids() {
                     self.notify_etcd_health(master);
                 }
                 if !is_partitioned {

@@ -38,12 +38,12 @@ impl World {
             Disturbance::Kubelet(KubeletDisturbance::Restart(node)) | Disturbance::RestartKubelet(node) => {
                 self.kubelets.is_down(node)
             }
-            // Assume that any other fault has an effect. This can lengthen a run but never changes its result.
+            // Assume that any other kind of fault has an effect. That can lengthen a run but never changes its result.
             _ => false,
         }
     }
 
-    /// Whether the node or pod that the repair `repair` targets is permanently gone.
+    /// Whether the node or pod whose fault `repair` would undo is permanently gone.
     fn is_fault_target_gone(&self, repair: Disturbance) -> bool {
         match repair {
             Disturbance::PowerOn(node)
@@ -55,7 +55,8 @@ impl World {
             | Disturbance::MendBoot(node) => !self.cloud.instances()[node].running && !self.net.host(node).powered,
             Disturbance::Kubelet(KubeletDisturbance::ContainersLive(Doomed::Pod(pod)))
             | Disturbance::ContainersLive(Doomed::Pod(pod)) => self.store.pods().now(pod).gone,
-            // Assume that any other target still exists. This can lengthen a run but never changes its result.
+            // Assume that the target of any other kind of fault still exists. That can lengthen a run but never changes
+            // its result.
             _ => false,
         }
     }
@@ -65,7 +66,7 @@ impl World {
     fn last_fault_trigger(&self, repair: Disturbance) -> Option<LatentFaultTrigger> {
         match repair {
             Disturbance::Cloud(CloudDisturbance::MendBoot(node)) | Disturbance::MendBoot(node) => {
-                self.cloud.current_boot(node).map(LatentFaultTrigger::Boot)
+                self.cloud.current_boot_id(node).map(LatentFaultTrigger::Boot)
             }
             Disturbance::Etcd(EtcdDisturbance::CorruptMember { master, .. })
             | Disturbance::CorruptMember { master, .. } => {
@@ -75,7 +76,7 @@ impl World {
                 let leases = [Component::ControllerManager, Component::Scheduler].map(|led| self.store.lease(led));
                 Some(LatentFaultTrigger::Leases(leases))
             }
-            // Assume that any other fault has an effect. This can lengthen a run but never changes its result.
+            // Assume that any other kind of fault has an effect. That can lengthen a run but never changes its result.
             _ => None,
         }
     }

@@ -14,7 +14,7 @@ impl World {
     pub(super) fn place_initial_pods(&mut self) -> Result<(), NeverHealthy> {
         let unbound = self.create_scenario_pods();
         self.schedulers.prepare(&mut ctx!(self));
-        // DaemonSet pods arrive with their nodes, before all others.
+        // Place DaemonSet pods first, because in a real cluster they start as soon as their node joins.
         let (daemons, others): (Vec<AppId>, Vec<AppId>) =
             self.spec.apps.ids().partition(|app| self.spec.apps[*app].is_daemon());
         let mut pending = Vec::new();
@@ -23,11 +23,11 @@ impl World {
             for pod in own.iter().filter(|pod| unbound.get(pod).is_some_and(|(_, initial)| !initial.is_pending)) {
                 pending.extend(self.schedule_initial_pod(*pod).err().map(|why| (*pod, why)));
             }
-            for index in self.initial_pod_indices(app).into_iter().skip(own.len()) {
+            for index in self.initial_pod_ordinals_or_nodes(app).into_iter().skip(own.len()) {
                 if !self.may_create_pod(app) {
                     break;
                 }
-                let pod = self.create_pod(app, index);
+                let pod = self.create_initial_pod(app, index);
                 pending.extend(self.schedule_initial_pod(pod).err().map(|why| (pod, why)));
             }
             self.add_initial_endpoints(app);
@@ -52,15 +52,15 @@ impl World {
         }
     }
 
-    /// Creates the pods that the scenario lists, and binds those that name a node. Returns the others, with their index
-    /// in the list.
+    /// Creates the pods that the scenario lists, and binds those that name a node. Returns the unbound pods, each with
+    /// its index in the list.
     fn create_scenario_pods(&mut self) -> BTreeMap<PodId, (usize, InitialPod)> {
         let mut unbound = BTreeMap::new();
         for app in self.spec.apps.ids() {
-            let pods = self.store.layout().workload(app).pods.clone();
+            let pods = self.store.layout().workload_layout(app).pods.clone();
             let is_stateful = self.spec.apps[app].is_stateful();
             for (listed, initial) in pods.into_iter().enumerate() {
-                let pod = self.create_pod(app, is_stateful.then_some(listed as u32));
+                let pod = self.create_initial_pod(app, is_stateful.then_some(listed as u32));
                 match initial.node {
                     Some(node) => self.bind_and_start_pod(pod, node),
                     None => drop(unbound.insert(pod, (listed, initial))),
@@ -75,7 +75,7 @@ impl World {
     fn may_create_pod(&self, app: AppId) -> bool {
         let is_ordered = self.spec.apps[app].kind == WorkloadKind::StatefulSet { parallel: false };
         let is_blocked = || {
-            let mut listed = self.store.layout().workload(app).pods.iter();
+            let mut listed = self.store.layout().workload_layout(app).pods.iter();
             listed.any(|pod| pod.is_pending || pod.health != PodHealth::Ready)
         };
         self.store.exceeded_quota(app).is_none() && !(is_ordered && is_blocked())
@@ -88,7 +88,7 @@ impl World {
             before = pending.len();
             pending.retain(|(pod, _)| {
                 let app = self.store.pods().app(*pod);
-                let rules = &self.store.layout().workload(app).rules;
+                let rules = &self.store.layout().workload_layout(app).rules;
                 let may_fit_now = !rules.affinity.is_empty() || !rules.spreads.is_empty();
                 let is_placed = may_fit_now && self.schedule_initial_pod(*pod).is_ok();
                 if is_placed {
@@ -113,7 +113,8 @@ impl World {
         attached.is_some_and(|other| other != node)
     }
 
-    /// Binds a pod. It runs unless it is one that never starts, or its volume is attached to another node.
+    /// Binds a pod to `node` and starts it, unless the pod is marked as never starting or its volume is attached
+    /// elsewhere.
     fn bind_and_start_pod(&mut self, pod: PodId, node: NodeId) {
         self.apply_initial_write(Change::Bind { pod, node });
         if self.is_volume_on_other_node(pod, node) {
@@ -138,22 +139,28 @@ impl World {
     }
 
     /// One entry for each initial pod: its ordinal in a StatefulSet, its node in a DaemonSet, otherwise `None`.
-    fn initial_pod_indices(&self, app: AppId) -> Vec<Option<u32>> {
+    fn initial_pod_ordinals_or_nodes(&self, app: AppId) -> Vec<Option<u32>> {
         let workload = &self.spec.apps[app];
         match workload.kind {
             WorkloadKind::Deployment => vec![None; workload.replicas as usize],
             WorkloadKind::StatefulSet { .. } => (0..workload.replicas).map(Some).collect(),
             WorkloadKind::DaemonSet { .. } => {
                 let nodes = self.cloud.instances().entries();
-                let suited = nodes.filter(|(node, at)| self.store.node_allows(&self.spec, app, *node, at.pool));
+                let suited =
+                    nodes.filter(|(node, at)| self.store.node_allows_workload(&self.spec, app, *node, at.pool));
                 suited.map(|(node, _)| Some(node.0)).collect()
             }
         }
     }
 
-    fn create_pod(&mut self, app: AppId, index: Option<u32>) -> PodId {
+    fn create_initial_pod(&mut self, app: AppId, ordinal_or_node: Option<u32>) -> PodId {
         let set = self.store.deployments().now(app).sets[0];
-        self.apply_initial_write(index.map_or(Change::CreatePod { set }, |index| Change::CreatePodAt { set, index }));
+        self.apply_initial_write(
+            ordinal_or_node.map_or(Change::CreatePod { set }, |ordinal_or_node| Change::CreatePodAt {
+                set,
+                index: ordinal_or_node,
+            }),
+        );
         PodId::from_index(self.store.pods().len() - 1)
     }
 }

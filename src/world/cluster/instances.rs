@@ -60,16 +60,16 @@ impl World {
     pub(super) fn on_power_off(&mut self, node: NodeId) {
         self.net.host_mut(node).powered = false;
         // kube-proxy's kernel rules do not survive a power-off.
-        self.rules.set(node, Revision(0));
+        self.proxy_rules.set(node, Revision(0));
         self.on_host_changed(node);
         if let Some(master) = self.control_plane_replica_on(node) {
             self.static_pods.machine_off(master);
-            self.joins.ends(master);
+            self.control_plane_joins.ends(master);
             self.etcd.signal(master, Signal::Kill, &mut ctx!(self));
             self.api.signal(master, Signal::Kill, &mut ctx!(self));
             self.controllers.signal(master, Signal::Kill, &mut ctx!(self));
             self.schedulers.signal(master, Signal::Kill, &mut ctx!(self));
-            for client in self.masters[master].elected {
+            for client in self.control_plane[master].leader_election_clients {
                 self.api.client_stops(client, &mut ctx!(self));
             }
         }
@@ -85,13 +85,12 @@ impl World {
         }
     }
 
-    /// Launches the replacement for `node` in `zone`.
     fn launch_replacement(&mut self, node: NodeId, zone: ZoneId) {
         let (mut instance, incarnation) = self.cloud.successor(node);
         instance.zone = zone;
         let successor = self.add_instance(instance, incarnation, false);
         if let Some(master) = self.cloud.instances()[successor].master {
-            self.masters[master].node = successor;
+            self.control_plane[master].node = successor;
             self.static_pods.machine_replaced(master);
         }
         self.cloud.launched(successor, &mut ctx!(self));
@@ -129,11 +128,11 @@ impl World {
                     let etcd = self.etcd_version(etcd);
                     self.etcd.start(master, etcd, &mut ctx!(self));
                 }
-                None => self.joins.begins(master, version, &mut ctx!(self)),
+                None => self.control_plane_joins.begins(master, version, &mut ctx!(self)),
             }
             self.api.register(master);
             self.api.start(master, node, server, &mut ctx!(self));
-            let [of_manager, of_scheduler] = self.masters[master].elected;
+            let [of_manager, of_scheduler] = self.control_plane[master].leader_election_clients;
             self.api.client_starts(of_manager, manager, &mut ctx!(self));
             self.api.client_starts(of_scheduler, scheduler, &mut ctx!(self));
             self.controllers.start(master, manager, &mut ctx!(self));

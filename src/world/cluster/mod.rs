@@ -28,7 +28,7 @@ use crate::world::components::controllers::{Controllers, ControllersEvent};
 use crate::world::components::etcd::Etcd;
 use crate::world::components::joining::Joins;
 use crate::world::components::kubelet::{KubeletEvent, Kubelets};
-use crate::world::components::operators::{OPERATOR_TIMERS, Operators};
+use crate::world::components::operators::{OPERATOR_TIMER_ACTOR_ID, Operators};
 use crate::world::components::probe::Probes;
 use crate::world::components::proxy::{Proxies, ProxyEvent};
 use crate::world::components::routers::Routers;
@@ -55,7 +55,7 @@ struct ControlPlaneReplica {
     /// The instance that currently hosts the replica.
     node: NodeId,
     /// The API clients of the replica's controller manager and scheduler.
-    elected: [ClientId; 2],
+    leader_election_clients: [ClientId; 2],
 }
 
 /// The complete state of a simulated cluster. It is plain data, so cloning it forks the simulation.
@@ -63,42 +63,42 @@ struct ControlPlaneReplica {
 pub struct World {
     now: Time,
     spec: Arc<Spec>,
-    draws: Draws,
+    random_source: Draws,
     store: Store,
     watches: Watches,
     pub(super) net: Network,
     serving: ServingTable,
-    pulses: Pulses,
-    rules: Rules,
-    runtimes: Runtimes,
-    targets: Targets,
-    out: Effects,
+    node_heartbeats: Pulses,
+    proxy_rules: Rules,
+    container_runtimes: Runtimes,
+    balancer_targets: Targets,
+    effects: Effects,
     etcd: Etcd,
     pub(super) api: Api,
     controllers: Controllers,
     schedulers: Schedulers,
     kubelets: Kubelets,
     proxies: Proxies,
-    routers: Routers,
+    ingress_controllers: Routers,
     balancers: Balancers,
     cloud: CopyOnWrite<Cloud>,
     static_pods: CopyOnWrite<StaticPods>,
-    joins: Joins,
-    member_orders: PendingMemberChanges,
+    control_plane_joins: Joins,
+    etcd_member_changes: PendingMemberChanges,
     backups: EtcdBackups,
     traffic: Traffic,
     probes: Probes,
     /// `None` if the cluster has no replicated application and no webhook that acts on evictions.
     operators: Option<Box<Operators>>,
-    masters: CopyOnWrite<IdVec<MasterId, ControlPlaneReplica>>,
+    control_plane: CopyOnWrite<IdVec<MasterId, ControlPlaneReplica>>,
     kubelet_clients: CopyOnWrite<IdVec<NodeId, ClientId>>,
     client_kinds: CopyOnWrite<IdVec<ClientId, ClientKind>>,
     /// Whether an injected fault makes cluster validation pass regardless of the cluster's health.
-    flattered: bool,
+    validation_always_passes: bool,
     /// Changes that upgrade tools and autoscalers can see, accumulated since the last `take_changes`.
     changes: Changes,
     /// Counts changes to instances, Node objects and static pods.
-    machines_changed: u64,
+    node_change_count: u64,
 }
 
 /// An event that `World` does not handle itself but returns to the simulation driver.
@@ -133,23 +133,23 @@ macro_rules! ctx {
         $crate::world::messages::effects::Ctx {
             now: $world.now,
             spec: &$world.spec,
-            draws: &$world.draws,
+            draws: &$world.random_source,
             store: &$world.store,
             watches: &$world.watches,
             net: &$world.net,
             serving: &$world.serving,
-            pulses: &$world.pulses,
-            rules: &$world.rules,
-            runtimes: &$world.runtimes,
-            targets: &$world.targets,
-            out: &mut $world.out,
+            pulses: &$world.node_heartbeats,
+            rules: &$world.proxy_rules,
+            runtimes: &$world.container_runtimes,
+            targets: &$world.balancer_targets,
+            out: &mut $world.effects,
         }
     };
 }
 use ctx;
 
 impl World {
-    /// Processes one event. Returns it as an `Outside` if the caller must handle it.
+    /// Processes one simulation event. Returns an `Outside` if the simulation driver must handle the event instead.
     pub fn step(&mut self, popped: Popped<Event>) -> Option<Outside> {
         debug_assert!(self.now <= popped.at, "simulated time moved backwards: the next event is in the past");
         self.now = popped.at;
@@ -157,21 +157,21 @@ impl World {
             Event::Etcd(event) => self.etcd.step(event, &mut ctx!(self)),
             Event::Api(ApiEvent::Delivers { client, revision }) => self.deliver_watch_events(client, revision),
             Event::Api(ApiEvent::Admitted(request)) if self.operators.is_some() => {
-                self.finish_admission_with_operators(request)
+                self.finish_admission_and_review_eviction(request)
             }
             Event::Api(event) => self.api.step(event, &mut ctx!(self)),
             Event::Controllers(event) => self.controllers.step(event, &mut ctx!(self)),
             Event::Scheduler(event) => self.schedulers.step(event, &mut ctx!(self)),
             Event::Kubelet(event) => self.kubelets.step(event, &mut ctx!(self)),
             Event::Proxy(event) => self.on_proxy_event(event),
-            Event::Router(event) => self.routers.step(event, &mut ctx!(self)),
+            Event::Router(event) => self.ingress_controllers.step(event, &mut ctx!(self)),
             Event::Balancer(event) => self.balancers.step(event, &mut ctx!(self)),
             Event::Cloud(event) => {
                 self.changes.all();
                 self.cloud.step(event, &mut ctx!(self));
             }
             Event::Traffic(event) => self.traffic.step(event, &mut ctx!(self)),
-            Event::Actor { actor: OPERATOR_TIMERS, alarm } => self.on_operator_timer(alarm as usize),
+            Event::Actor { actor: OPERATOR_TIMER_ACTOR_ID, alarm } => self.on_operator_timer(alarm as usize),
             Event::Actor { actor, alarm } => return Some(Outside::Alarm { actor, alarm }),
             Event::Answer { to, result } => {
                 if let ReplyTo::Actor { actor, order } = to {
@@ -187,9 +187,9 @@ impl World {
             }
             Event::Probe(event) => self.on_probe_event(event),
             Event::Restored => self.finish_etcd_restore(),
-            Event::Joining(event) => self.joins.step(event, &mut ctx!(self)),
+            Event::Joining(event) => self.control_plane_joins.step(event, &mut ctx!(self)),
         }
-        if !self.out.notices.is_empty() || !self.out.requests.is_empty() {
+        if !self.effects.notices.is_empty() || !self.effects.requests.is_empty() {
             self.flush_effects();
         }
         None
@@ -200,12 +200,12 @@ impl World {
     fn flush_effects(&mut self) {
         loop {
             let mut next = 0;
-            while let Some(notice) = self.out.notices.get(next).copied() {
+            while let Some(notice) = self.effects.notices.get(next).copied() {
                 next += 1;
                 self.dispatch_notice(notice);
             }
-            self.out.notices.clear();
-            if self.out.requests.is_empty() {
+            self.effects.notices.clear();
+            if self.effects.requests.is_empty() {
                 return;
             }
             self.submit_requests();
@@ -215,8 +215,8 @@ impl World {
     #[inline(never)]
     fn submit_requests(&mut self) {
         // Submitting a request never creates another, so the list does not grow during this loop.
-        self.out.requests.reverse();
-        while let Some(request) = self.out.requests.pop() {
+        self.effects.requests.reverse();
+        while let Some(request) = self.effects.requests.pop() {
             self.api.submit(request, &mut ctx!(self));
         }
     }
@@ -274,7 +274,7 @@ impl World {
         match kind {
             ClientKind::Kubelet(node) => self.kubelets.heard(node, from, revision, &mut ctx),
             ClientKind::Proxy(node) => self.proxies.heard(node, &mut ctx),
-            ClientKind::Router(pod, _) => self.routers.heard(pod, &mut ctx),
+            ClientKind::Router(pod, _) => self.ingress_controllers.heard(pod, &mut ctx),
             ClientKind::Elected(Component::ControllerManager, master) if resumes => {
                 self.controllers.heard(master, from, revision, &mut ctx);
             }
@@ -291,12 +291,12 @@ impl World {
 
     /// The control-plane replica that currently runs on `node`, if any.
     fn control_plane_replica_on(&self, node: NodeId) -> Option<MasterId> {
-        self.cloud.instances()[node].master.filter(|master| self.masters[*master].node == node)
+        self.cloud.instances()[node].master.filter(|master| self.control_plane[*master].node == node)
     }
 
     /// The instance that currently hosts a control-plane replica.
     pub fn machine_of(&self, master: MasterId) -> NodeId {
-        self.masters[master].node
+        self.control_plane[master].node
     }
     /// Whether an instance is powered on.
     pub(crate) fn is_powered(&self, node: NodeId) -> bool {
@@ -304,7 +304,7 @@ impl World {
     }
     /// The control-plane replicas, including those that an upgrade has added or removed.
     pub(crate) fn control_plane_replicas(&self) -> impl Iterator<Item = MasterId> {
-        self.masters.ids()
+        self.control_plane.ids()
     }
     /// The simulated time of the last step.
     pub fn now(&self) -> Time {
@@ -312,9 +312,9 @@ impl World {
     }
     /// The run's seeded source of random samples.
     pub fn draws(&self) -> &Draws {
-        &self.draws
+        &self.random_source
     }
-    /// The resolved scenario.
+    /// Returns the resolved scenario: the full description of the simulated cluster and its upgrade.
     pub fn spec(&self) -> &Spec {
         &self.spec
     }
@@ -328,7 +328,7 @@ impl World {
     }
     /// The number of a workload's EndpointSlice changes that kube-proxy has not programmed on `node` yet.
     pub fn slices_missed(&self, node: NodeId, app: AppId) -> u32 {
-        let missed = self.store.endpoints_touched(self.rules.revision(node), self.store.revision());
+        let missed = self.store.endpoints_touched(self.proxy_rules.revision(node), self.store.revision());
         missed.filter(|pod| self.store.pods().app(*pod) == app).count() as u32
     }
 
@@ -348,25 +348,26 @@ impl World {
     pub fn traffic(&self) -> &Traffic {
         &self.traffic
     }
-    /// The synthetic probes.
+    /// Returns the state of the synthetic probes, which send test requests to the API or etcd.
     pub fn probes(&self) -> &Probes {
         &self.probes
     }
     /// The event queue, and the trace events that observers have not consumed yet.
     pub fn effects(&mut self) -> &mut Effects {
-        &mut self.out
+        &mut self.effects
     }
     /// For tests: makes every watch delivery a separate event.
     #[cfg(test)]
     pub fn delivers_eagerly(&mut self) {
         self.api.delivers_eagerly();
     }
-    /// For tests: keeps idle kubelet pod workers awake. Disabling that optimisation must not change any outcome.
+    /// For tests: disables the optimisation that lets idle kubelet pod workers sleep. Outcomes must not change.
     #[cfg(test)]
     pub fn wakes_workers(&mut self) {
         self.kubelets.wake_workers();
     }
-    /// For tests: tracks request destinations pod by pod instead of in aggregate. This must not change any outcome.
+    /// For tests: tracks the destinations of client requests pod by pod instead of in aggregate. Outcomes must not
+    /// change.
     #[cfg(test)]
     pub fn lists_crowds(&mut self) {
         self.traffic.lists_crowds(&mut ctx!(self));
@@ -377,11 +378,11 @@ impl World {
     }
     /// Returns and clears the changes since the last call that upgrade tools and autoscalers can see.
     pub fn take_changes(&mut self) -> Changes {
-        self.machines_changed += u64::from(self.changes.are_of_machines());
+        self.node_change_count += u64::from(self.changes.are_of_machines());
         std::mem::take(&mut self.changes)
     }
     /// Replaces the scenario with a copy that has a different simulated time limit.
-    pub(crate) fn set_time_limit_from(&mut self, spec: Arc<Spec>) {
+    pub(crate) fn replace_spec_for_time_limit(&mut self, spec: Arc<Spec>) {
         self.spec = spec;
     }
     /// Stops recording request latencies, for runs whose latencies will not be read.
@@ -394,7 +395,7 @@ impl World {
         self.traffic.finish(&mut ctx!(self));
         self.flush_effects();
     }
-    /// Returns the shared state and output buffers of a simulation step, for code in higher layers that extends the
+    /// Returns the shared state and output buffers that a component needs to handle an event, for code that extends the
     /// simulation.
     pub fn ctx(&mut self) -> Ctx<'_> {
         ctx!(self)

@@ -30,7 +30,7 @@ impl World {
             Notice::Rules(node, from, to) => self.on_proxy_rules_changed(node, from, to),
             Notice::Routes(pod, from, to) => self.on_ingress_routes_changed(pod, from, to),
             Notice::TargetsChanged(app) => {
-                let splice = self.balancers.publish_targets(app, self.targets.of_mut(app));
+                let splice = self.balancers.publish_targets(app, self.balancer_targets.of_mut(app));
                 self.traffic.on_some_targets_changed(app, &splice, &mut ctx!(self));
             }
             Notice::Severed(app, target) => self.traffic.severed(app, target, &mut ctx!(self)),
@@ -62,27 +62,27 @@ impl World {
                     self.static_pods.restart(master, process, &mut ctx!(self));
                 }
             }
-            KubeletNotice::RuntimeWorks(node, until) => self.runtimes.set(node, until),
+            KubeletNotice::RuntimeWorks(node, until) => self.container_runtimes.set(node, until),
             KubeletNotice::ProcessorsWork(until) => self.traffic.processors_work(until, &mut ctx!(self)),
         }
     }
 
     /// The etcd member that an API server uses: the local one, or any healthy one if `--etcd-servers` lists all
     /// members.
-    pub(super) fn etcd_member_for(&self, master: MasterId) -> MasterId {
-        if !self.spec.control_plane.api_server.etcd_of_all || self.etcd.serves(master) {
-            return master;
+    pub(super) fn etcd_member_for(&self, server_id: MasterId) -> MasterId {
+        if !self.spec.control_plane.api_server.etcd_of_all || self.etcd.serves(server_id) {
+            return server_id;
         }
-        self.masters.ids().find(|other| self.etcd.serves(*other)).unwrap_or(master)
+        self.control_plane.ids().find(|other| self.etcd.serves(*other)).unwrap_or(server_id)
     }
 
     /// Notifies the API servers that may use this etcd member that its health has changed.
     #[inline(never)]
-    fn on_etcd_member_changed(&mut self, master: MasterId) {
+    fn on_etcd_member_changed(&mut self, member: MasterId) {
         if self.spec.control_plane.api_server.etcd_of_all {
-            return self.masters.ids().for_each(|server| self.notify_etcd_health(server));
+            return self.control_plane.ids().for_each(|server| self.notify_etcd_health(server));
         }
-        self.notify_etcd_health(master);
+        self.notify_etcd_health(member);
     }
 
     /// Tells an API server whether its etcd member can serve requests.
@@ -103,7 +103,7 @@ impl World {
             }
             ApiNotice::ServerChanged(master) => {
                 self.on_api_server_changed(master);
-                self.reconcile_applications();
+                self.reconcile_all_replicated_apps();
                 self.changes.all();
             }
             ApiNotice::ClientServed(client, served) => self.on_api_access_changed(client, served),
@@ -118,7 +118,7 @@ impl World {
             EtcdNotice::Serves(master, _) => {
                 self.changes.control_plane = true;
                 self.on_etcd_member_changed(master);
-                self.reconcile_applications();
+                self.reconcile_all_replicated_apps();
             }
             EtcdNotice::Stopped(master) => self.on_etcd_member_changed(master),
         }
@@ -127,12 +127,12 @@ impl World {
     fn on_container_started(&mut self, pod: PodId) {
         self.traffic.container_started(pod, &mut ctx!(self));
         self.start_ingress_controller(pod);
-        self.set_proxy_pod_running(pod, true);
-        self.hang_pod_using_removed_api(pod);
+        self.set_kube_proxy_pod_running(pod, true);
+        self.hang_pod_if_it_uses_removed_api(pod);
     }
 
     fn on_sigterm(&mut self, pod: PodId) {
-        // A proxy with a lameduck period follows endpoint changes until it exits.
+        // A proxy pod with a lameduck period (a delay after SIGTERM) keeps applying endpoint changes until it exits.
         if self.store.layout().network.lameduck_duration(self.store.pods().app(pod)).is_zero() {
             self.stop_ingress_controller(pod);
         }
@@ -142,7 +142,7 @@ impl World {
     fn on_sigkill(&mut self, pod: PodId) {
         self.stop_ingress_controller(pod);
         self.traffic.sigkill(pod, &mut ctx!(self));
-        self.set_proxy_pod_running(pod, false);
+        self.set_kube_proxy_pod_running(pod, false);
     }
 
     fn on_sandbox_removed(&mut self, pod: PodId) {
@@ -154,7 +154,7 @@ impl World {
     fn on_container_exited(&mut self, pod: PodId) {
         self.stop_ingress_controller(pod);
         self.kubelets.container_exited(pod, &mut ctx!(self));
-        self.set_proxy_pod_running(pod, false);
+        self.set_kube_proxy_pod_running(pod, false);
     }
 
     #[inline(never)]
@@ -163,16 +163,16 @@ impl World {
         self.kubelets.serving_changed(pod, &mut ctx!(self));
         let app = self.store.pods().app(pod);
         self.balancers.pod_changed(pod, app, &mut ctx!(self));
-        self.reconcile_application_of(app);
+        self.reconcile_replicated_app_of(app);
     }
 
     /// If `pod` is a kube-proxy pod, starts or stops kube-proxy on its node.
-    fn set_proxy_pod_running(&mut self, pod: PodId, runs: bool) {
+    fn set_kube_proxy_pod_running(&mut self, pod: PodId, is_running: bool) {
         let object = self.store.pods().now(pod);
         if !self.spec.apps[object.app].is_kube_proxy {
             return;
         }
-        match (object.node, runs) {
+        match (object.node, is_running) {
             (Some(node), true) => self.start_node_process(node, NodeProcess::Proxy),
             (Some(node), false) => self.stop_node_process(node, NodeProcess::Proxy),
             (None, _) => {}
@@ -181,17 +181,17 @@ impl World {
 
     /// Makes a starting pod hang if it needs an API version that its API server has removed: its caches never sync.
     /// With mixed API server versions, the outcome depends on a randomly chosen server.
-    fn hang_pod_using_removed_api(&mut self, pod: PodId) {
+    fn hang_pod_if_it_uses_removed_api(&mut self, pod: PodId) {
         let (app, name) = (self.store.pods().app(pod), self.store.pods().name(pod));
         let Some(minor) = self.spec.apps[app].uses_apis.iter().map(|api| api.minor).min() else { return };
         let serving: Vec<bool> = self.api.live_versions().map(|version| !version.at_least(1, minor)).collect();
         if serving.is_empty() {
             return;
         }
-        let mut draw = self.draws.at(Purpose::ServerPick as u16, name, u64::MAX);
+        let mut draw = self.random_source.at(Purpose::ServerPick as u16, name, u64::MAX);
         if !serving[draw.below(serving.len() as u64) as usize] {
             self.traffic.never_listens(pod);
-            self.out.facts.push(Fact::ApiMissed { pod });
+            self.effects.facts.push(Fact::ApiMissed { pod });
         }
     }
 
@@ -200,7 +200,7 @@ impl World {
         let unserved = self.api.unserved_since(client).filter(|_| !is_heartbeating);
         let at = unserved.map_or(self.now, |since| since.min(self.now));
         match (self.spec.asks_about_leases(), is_heartbeating) {
-            (false, _) => self.pulses.set(node, is_heartbeating, at),
+            (false, _) => self.node_heartbeats.set(node, is_heartbeating, at),
             (true, true) => self.kubelets.renews(node, self.now, &mut ctx!(self)),
             (true, false) => self.kubelets.renews_no_more(node),
         }
@@ -215,7 +215,7 @@ impl World {
         self.api.host_changed(node, &mut ctx!(self));
         self.traffic.host_changed(node, &mut ctx!(self));
         self.balancers.node_changed(node, &mut ctx!(self));
-        self.reconcile_applications();
+        self.reconcile_all_replicated_apps();
         self.changes.all();
     }
 
@@ -236,8 +236,8 @@ impl World {
     }
 
     #[inline(never)]
-    fn on_leadership_changed(&mut self, component: Component, master: MasterId, is_leader: bool) {
-        let client = self.masters[master].elected[component as usize];
+    fn on_leadership_changed(&mut self, component: Component, replica: MasterId, is_leader: bool) {
+        let client = self.control_plane[replica].leader_election_clients[component as usize];
         self.api.leads(component, client, is_leader);
         if is_leader {
             // A new leader starts at the latest revision: a controller manager fills its caches now, and a scheduler
@@ -245,14 +245,14 @@ impl World {
             let revision = self.store.revision();
             self.watches.cursor_mut(client).revision = revision;
             if component == Component::Scheduler {
-                self.schedulers.listed(master, revision, &mut ctx!(self));
+                self.schedulers.listed(replica, revision, &mut ctx!(self));
             }
         } else {
             self.api.process_is(client, false, &mut ctx!(self));
         }
         if component == Component::ControllerManager {
             let leader =
-                is_leader.then(|| (self.static_pods.started(master, MasterProcess::ControllerManager), client));
+                is_leader.then(|| (self.static_pods.started(replica, MasterProcess::ControllerManager), client));
             self.balancers.controller_is(leader, &mut ctx!(self));
         }
     }

@@ -14,7 +14,7 @@ impl World {
         for index in 0..self.store.layout().operators.applications.len() {
             let application = &self.store.layout().operators.applications[index];
             let (members, leader) = (application.members.clone(), initial_leader(application, &ctx!(self)));
-            self.store.set_application_status(index, ApplicationStatus { leader, selected: Vec::new() });
+            self.store.set_application_status(index, ApplicationStatus { leader, pdb_decisions: Vec::new() });
             for app in members {
                 let others = self.store.pods_of(app).iter().filter(|pod| !self.store.matches_service_role(app, **pod));
                 let pods = others.map(|pod| (*pod, Endpoint::Absent)).collect();
@@ -23,34 +23,34 @@ impl World {
         }
     }
 
-    /// Starts the operators, once the initial pods serve.
+    /// Starts the Kubernetes operators of replicated applications. Called once the initial pods are serving.
     pub(super) fn start_operators(&mut self) {
         if !self.store.layout().operators.is_empty() {
             self.operators = Some(Box::new(Operators::new(&mut ctx!(self))));
-            self.reconcile_applications();
+            self.reconcile_all_replicated_apps();
             self.flush_effects();
         }
     }
 
-    /// Updates every application, after a change to a node or to the API's availability.
+    /// Reconciles every operator-managed replicated application, after a change to a node or to the API's availability.
     #[inline]
-    pub(super) fn reconcile_applications(&mut self) {
+    pub(super) fn reconcile_all_replicated_apps(&mut self) {
         for index in 0..self.operators.as_ref().map_or(0, |operators| operators.applications.len()) {
-            self.reconcile_application(index);
+            self.reconcile_replicated_app(index);
         }
     }
 
-    /// Updates the application that a workload belongs to, after a change to one of its processes.
+    /// Reconciles the replicated application that workload `app` belongs to, after one of its processes changed.
     #[inline]
-    pub(super) fn reconcile_application_of(&mut self, app: AppId) {
+    pub(super) fn reconcile_replicated_app_of(&mut self, app: AppId) {
         if let Some(index) = self.store.layout().operators.application_index.get(&app) {
-            self.reconcile_application(*index);
+            self.reconcile_replicated_app(*index);
         }
     }
 
-    /// Updates the applications that the latest write concerns.
+    /// Reconciles the replicated applications whose objects the latest write changed.
     #[inline(never)]
-    pub(super) fn reconcile_touched_applications(&mut self) {
+    pub(super) fn reconcile_apps_affected_by_write(&mut self) {
         let layout = &self.store.layout().operators;
         let mut concerned = Vec::new();
         for touched in self.store.objects_in_last_write() {
@@ -72,36 +72,37 @@ impl World {
                 | Touched::Volume(_) => {}
             }
         }
-        concerned.into_iter().for_each(|index| self.reconcile_application(index));
+        concerned.into_iter().for_each(|index| self.reconcile_replicated_app(index));
     }
 
-    /// Sends SIGTERM to a pod's process. A member of a replicated application first hands over, and may put it off.
+    /// Sends SIGTERM to a pod's process. For a member of a replicated application, the shutdown may be delayed while
+    /// the member hands over its role.
     pub(super) fn terminate_pod_process(&mut self, pod: PodId) {
         let index = self.store.layout().operators.application_index.get(&self.store.pods().app(pod));
         let (Some(&index), Some(operators)) = (index, &mut self.operators) else {
             return self.traffic.sigterm(pod, &mut ctx!(self));
         };
         operators.applications[index].request_stop(pod);
-        self.reconcile_application(index);
+        self.reconcile_replicated_app(index);
     }
 
     #[inline(never)]
-    fn reconcile_application(&mut self, index: usize) {
+    fn reconcile_replicated_app(&mut self, replicated_app_index: usize) {
         let has_api = self.can_commit_writes();
         let Some(operators) = &mut self.operators else { return };
-        let (application, mut ctx) = (&self.store.layout().operators.applications[index], ctx!(self));
-        let state = &mut operators.applications[index];
-        for pod in state.update_and_release_pods(application, has_api, &mut ctx) {
+        let (application, mut ctx) = (&self.store.layout().operators.applications[replicated_app_index], ctx!(self));
+        let state = &mut operators.applications[replicated_app_index];
+        for pod in state.update_and_take_pods_to_stop(application, has_api, &mut ctx) {
             self.traffic.sigterm(pod, &mut ctx);
         }
         for &app in &application.members {
-            self.traffic.set_client_access(app, state.client_access(application, app, ctx.now), &mut ctx);
+            self.traffic.set_client_access(app, state.app_availability(application, app, ctx.now), &mut ctx);
         }
         let status = state.status(application, &ctx);
-        operators.schedule_update(index, &mut ctx);
+        operators.schedule_update(replicated_app_index, &mut ctx);
         if has_api && self.store.application_status(application.app) != Some(&status) {
             self.changes.any = true;
-            if self.store.set_application_status(index, status) {
+            if self.store.set_application_status(replicated_app_index, status) {
                 self.publish_latest_write();
             }
         }
@@ -109,7 +110,9 @@ impl World {
 
     /// Whether some API server can commit a write.
     fn can_commit_writes(&self) -> bool {
-        self.masters.ids().any(|master| self.api.is_ready(master) && self.etcd.serves(self.etcd_member_for(master)))
+        self.control_plane
+            .ids()
+            .any(|master| self.api.is_ready(master) && self.etcd.serves(self.etcd_member_for(master)))
     }
 
     /// Handles the timer of an application, or of an operator that moves pods.
@@ -118,18 +121,18 @@ impl World {
         let has_api = self.can_commit_writes();
         let Some(operators) = &mut self.operators else { return };
         let Some(hook) = timer.checked_sub(operators.applications.len()) else {
-            return self.reconcile_application(timer);
+            return self.reconcile_replicated_app(timer);
         };
         if let Some(pod) = operators.reconcile_eviction_hook(hook, &mut ctx!(self)).filter(|_| has_api) {
-            self.out.facts.push(Fact::OperatorDeletes { pod });
-            let deleted = self.commit(&Change::DeletePod { pod, grace: None });
+            self.effects.facts.push(Fact::OperatorDeletes { pod });
+            let deleted = self.commit_to_store(&Change::DeletePod { pod, grace: None });
             debug_assert!(deleted.is_ok(), "an operator deletes only pods that exist");
         }
     }
 
     /// Completes the admission of a write, which an eviction webhook may deny.
     #[inline(never)]
-    pub(super) fn finish_admission_with_operators(&mut self, request: RequestId) {
+    pub(super) fn finish_admission_and_review_eviction(&mut self, request: RequestId) {
         let eviction = self.api.eviction_in_admission(request);
         let denial = eviction
             .zip(self.operators.as_mut())
@@ -140,8 +143,8 @@ impl World {
         }
     }
 
-    /// Each eviction that a webhook has denied so far.
+    /// Returns the webhook and pod of each eviction that an admission webhook has denied so far.
     pub(crate) fn denied_evictions(&self) -> impl Iterator<Item = (WebhookId, PodId)> {
-        self.operators.iter().flat_map(|operators| &operators.denied).copied()
+        self.operators.iter().flat_map(|operators| &operators.denied_evictions).copied()
     }
 }

@@ -26,7 +26,7 @@ use crate::world::store::{ApiError, Change, NodeReady, Store};
 
 /// Time from stopping the API servers until the restored members start: copying files to each control-plane node,
 /// running `etcdutl snapshot restore` and moving manifests back. Estimate for a practised operator with a script.
-const RESTORE_DURATION: Span = Span::mins(2);
+const ETCD_RESTORE_DURATION: Span = Span::mins(2);
 
 /// An etcd snapshot: a copy of the store and the time at which it was taken.
 #[derive(Clone, Debug)]
@@ -40,21 +40,20 @@ pub(super) struct EtcdSnapshot {
 pub(super) struct EtcdBackups {
     newest: Option<Box<EtcdSnapshot>>,
     /// `Some` while a restore is in progress. The inner value is the recipient of its result, if any.
-    restoring: Option<Option<ReplyTo>>,
+    pending_restore: Option<Option<ReplyTo>>,
 }
 
 impl World {
     /// Takes an etcd snapshot. Fails if no member can serve requests.
     pub(super) fn take_etcd_snapshot(&mut self) -> Outcome {
-        if !self.masters.ids().any(|master| self.etcd.serves(master)) {
+        if !self.control_plane.ids().any(|master| self.etcd.serves(master)) {
             return Err(ApiError::Unavailable);
         }
         self.backups.newest = Some(Box::new(EtcdSnapshot { store: self.store.clone(), at: self.now }));
-        self.out.facts.push(Fact::SnapshotTaken);
+        self.effects.facts.push(Fact::SnapshotTaken);
         Ok(())
     }
 
-    /// Destroys the data of all etcd members.
     pub(super) fn destroy_etcd_data(&mut self) {
         self.etcd.lose(&mut ctx!(self));
     }
@@ -64,26 +63,26 @@ impl World {
         if self.backups.newest.is_none() {
             return Err(ApiError::NotFound);
         }
-        if self.backups.restoring.is_some() {
+        if self.backups.pending_restore.is_some() {
             return Err(ApiError::Conflict);
         }
-        self.backups.restoring = Some(reply_to);
-        for master in self.masters.ids() {
+        self.backups.pending_restore = Some(reply_to);
+        for master in self.control_plane.ids() {
             self.api.signal(master, Signal::Kill, &mut ctx!(self));
         }
         self.etcd.lose(&mut ctx!(self));
-        self.out.queue.push(self.now + RESTORE_DURATION, Event::Restored);
+        self.effects.queue.push(self.now + ETCD_RESTORE_DURATION, Event::Restored);
         Ok(())
     }
 
     /// Completes a restore: resets the store to the snapshot, and restarts etcd, the API servers and the kubelets of
     /// lost Nodes.
     pub(super) fn finish_etcd_restore(&mut self) {
-        let (Some(saved), Some(to)) = (self.backups.newest.take(), self.backups.restoring.take()) else { return };
+        let (Some(saved), Some(to)) = (self.backups.newest.take(), self.backups.pending_restore.take()) else { return };
         self.etcd.restore(&mut ctx!(self));
-        let vanished = self.rewind_store(&saved.store, saved.at);
+        let vanished = self.restore_store_from_snapshot(&saved.store, saved.at);
         self.backups.newest = Some(saved);
-        for master in self.masters.ids() {
+        for master in self.control_plane.ids() {
             for process in [MasterProcess::Etcd, MasterProcess::ApiServer] {
                 self.start_process(master, process);
             }
@@ -95,14 +94,14 @@ impl World {
         }
         self.changes.all();
         if let Some(to) = to {
-            self.out.queue.push(self.now, Event::Answer { to, result: Ok(()) });
+            self.effects.queue.push(self.now, Event::Answer { to, result: Ok(()) });
         }
     }
 
     /// Resets the store to the snapshot. Returns the nodes whose Node objects were lost.
-    fn rewind_store(&mut self, snapshot: &Store, at: Time) -> Vec<NodeId> {
+    fn restore_store_from_snapshot(&mut self, snapshot: &Store, at: Time) -> Vec<NodeId> {
         let writes = self.store.revision().0 - snapshot.revision().0;
-        let vanished = self.rewind_nodes(snapshot);
+        let vanished = self.restore_nodes_from_snapshot(snapshot);
         let (mut gone, mut back) = (0, 0);
         for pod in self.store.pods().ids().collect::<Vec<PodId>>() {
             let then =
@@ -111,14 +110,14 @@ impl World {
             match (then, is_there) {
                 (None, true) => {
                     gone += 1;
-                    self.apply_rewind_change(Change::RemovePod { pod });
+                    self.apply_restore_change(Change::RemovePod { pod });
                 }
                 (Some(then), false) => {
                     back += 1;
-                    self.apply_rewind_change(Change::CreatePod { set: then.set });
+                    self.apply_restore_change(Change::CreatePod { set: then.set });
                     let pod = PodId::from_index(self.store.pods().len() - 1);
                     if let Some(node) = then.node {
-                        self.apply_rewind_change(Change::Bind { pod, node });
+                        self.apply_restore_change(Change::Bind { pod, node });
                     }
                 }
                 (Some(_), true) | (None, false) => {}
@@ -130,11 +129,11 @@ impl World {
         // Force every watch to relist.
         self.store.compact();
         let (nodes, age) = (vanished.len() as u32, self.now.since(at));
-        self.out.facts.push(Fact::Restored { age, writes, gone, back, nodes });
+        self.effects.facts.push(Fact::Restored { age, writes, gone, back, nodes });
         vanished
     }
 
-    fn rewind_nodes(&mut self, snapshot: &Store) -> Vec<NodeId> {
+    fn restore_nodes_from_snapshot(&mut self, snapshot: &Store) -> Vec<NodeId> {
         let mut vanished = Vec::new();
         for node in self.store.nodes().ids().collect::<Vec<NodeId>>() {
             let then =
@@ -143,26 +142,26 @@ impl World {
             match (then, now.exists) {
                 (None, true) => {
                     vanished.push(node);
-                    self.apply_rewind_change(Change::DeleteNode { node });
+                    self.apply_restore_change(Change::DeleteNode { node });
                 }
                 (Some(then), exists) => {
                     if !exists {
-                        self.apply_rewind_change(Change::RegisterNode { node, version: then.version });
-                        self.apply_rewind_change(Change::NodeStatus { node, ready: NodeReady::True });
+                        self.apply_restore_change(Change::RegisterNode { node, version: then.version });
+                        self.apply_restore_change(Change::NodeStatus { node, ready: NodeReady::True });
                     }
                     let (unschedulable, tainted) = (then.unschedulable, then.prefer_no_schedule);
                     if now.unschedulable != unschedulable {
-                        self.apply_rewind_change(Change::Cordon { node, unschedulable });
+                        self.apply_restore_change(Change::Cordon { node, unschedulable });
                     }
                     if now.prefer_no_schedule != tainted {
-                        self.apply_rewind_change(Change::PreferNoSchedule { node, tainted });
+                        self.apply_restore_change(Change::PreferNoSchedule { node, tainted });
                     }
                     if now.excluded_from_balancers != then.excluded_from_balancers {
                         let excluded = then.excluded_from_balancers;
-                        self.apply_rewind_change(Change::ExcludeFromBalancers { node, excluded });
+                        self.apply_restore_change(Change::ExcludeFromBalancers { node, excluded });
                     }
                     if now.out_of_service != then.out_of_service {
-                        self.apply_rewind_change(Change::OutOfService { node, tainted: then.out_of_service });
+                        self.apply_restore_change(Change::OutOfService { node, tainted: then.out_of_service });
                     }
                 }
                 (None, false) => {}
@@ -173,7 +172,7 @@ impl World {
 
     /// Applies one change that moves the store toward the snapshot. Errors are ignored, and controllers reconcile what
     /// remains.
-    fn apply_rewind_change(&mut self, change: Change) {
-        let _ = self.commit(&change);
+    fn apply_restore_change(&mut self, change: Change) {
+        let _ = self.commit_to_store(&change);
     }
 }

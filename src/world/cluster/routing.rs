@@ -12,13 +12,13 @@ impl World {
     #[inline(never)]
     pub(super) fn on_proxy_rules_changed(&mut self, node: NodeId, from: Revision, to: Revision) {
         let from = if self.store.reaches_back(from) { from } else { Revision(0) };
-        self.rules.set(node, to);
+        self.proxy_rules.set(node, to);
         if from > Revision(0) {
             let mut last = None;
             for pod in self.store.endpoints_touched(from, to) {
                 let app = self.store.pods().app(pod);
                 if last != Some(app) {
-                    self.out.facts.push(Fact::RulesProgrammed { node, app });
+                    self.effects.facts.push(Fact::RulesProgrammed { node, app });
                     last = Some(app);
                 }
             }
@@ -34,7 +34,7 @@ impl World {
             for endpoint in self.store.endpoints_touched(from, to) {
                 let app = self.store.pods().app(endpoint);
                 if last != Some(app) && self.forwards_traffic_to(pod, app) {
-                    self.out.facts.push(Fact::RouterFollows { pod, app });
+                    self.effects.facts.push(Fact::RouterFollows { pod, app });
                     last = Some(app);
                 }
             }
@@ -48,7 +48,7 @@ impl World {
         self.spec.groups.iter().any(|group| group.via == Some(front) && group.app == app)
     }
 
-    /// Starts the pod's ingress controller, if it is one.
+    /// Starts the ingress controller process in `pod`. Does nothing if the pod is not an ingress controller.
     pub(super) fn start_ingress_controller(&mut self, pod: PodId) {
         let object = self.store.pods().now(pod);
         let (app, name, Some(node)) = (object.app, self.store.pods().name(pod), object.node) else { return };
@@ -56,28 +56,28 @@ impl World {
             return;
         }
         let version = self.spec.control_plane.from;
-        let client = match self.routers.client(pod) {
+        let client = match self.ingress_controllers.client(pod) {
             Some(client) => client,
             None => self.add_ingress_controller(pod, node, name, app),
         };
         // A restarted process has no cached state and must list from scratch.
         self.watches.cursor_mut(client).revision = Revision(0);
         self.api.client_starts(client, version, &mut ctx!(self));
-        self.routers.starts(pod, &mut ctx!(self));
+        self.ingress_controllers.starts(pod, &mut ctx!(self));
     }
 
     pub(super) fn add_ingress_controller(&mut self, pod: PodId, node: NodeId, name: Name, app: AppId) -> ClientId {
         let version = self.spec.control_plane.from;
         let route = Route::Balanced;
         let client = self.add_client(ClientKind::Router(pod, node), name.part(1), route, version);
-        self.routers.add(pod, name, app, client);
+        self.ingress_controllers.add(pod, name, app, client);
         client
     }
 
     /// Stops the pod's ingress controller. Its data plane keeps the last synced routes.
     pub(super) fn stop_ingress_controller(&mut self, pod: PodId) {
-        if let Some(client) = self.routers.client(pod) {
-            self.routers.stops(pod);
+        if let Some(client) = self.ingress_controllers.client(pod) {
+            self.ingress_controllers.stops(pod);
             self.api.client_stops(client, &mut ctx!(self));
         }
     }

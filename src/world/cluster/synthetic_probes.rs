@@ -73,7 +73,7 @@ impl World {
 
     /// Whether a control-plane node is reachable over the network.
     fn is_server_reachable(&self, server: MasterId) -> bool {
-        self.net.reaches(self.masters[server].node)
+        self.net.reaches(self.control_plane[server].node)
     }
 
     /// Handles etcd's result for a probe request.

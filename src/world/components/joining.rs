@@ -16,11 +16,11 @@ use crate::world::messages::membership::MemberChange;
 use crate::world::purpose::Purpose;
 
 /// Time from kubelet start until the first etcd call: preflight checks, certificates and TLS bootstrap. Estimate.
-const PREPARATION_TIME: Span = Span::secs(10);
+const JOIN_PREPARATION_TIME: Span = Span::secs(10);
 /// Interval between retries of an etcd call. Source: kubeadm `constants.go`, EtcdAPICallRetryInterval.
-const RETRY_INTERVAL: Span = Span::millis(500);
+const ETCD_CALL_RETRY_INTERVAL: Span = Span::millis(500);
 /// How long kubeadm retries an etcd call before it fails. Source: kubeadm `timeouts.etcdAPICall`.
-const RETRY_TIMEOUT: Span = Span::mins(2);
+const ETCD_CALL_RETRY_TIMEOUT: Span = Span::mins(2);
 
 /// An action that a joining control-plane node requests from other components.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,10 +50,10 @@ enum JoinStage {
 /// A `kubeadm join` in progress.
 #[derive(Clone, Copy, Debug)]
 struct KubeadmJoin {
-    master: MasterId,
+    replica: MasterId,
     stage: JoinStage,
     /// When the node first attempted its current etcd membership change (add or promote).
-    since: Time,
+    stage_started_at: Time,
 }
 
 /// All control-plane joins in progress.
@@ -66,27 +66,27 @@ impl Joins {
     /// Starts the join of a new control-plane node whose kubelet has just started at `version`.
     pub fn begins(&mut self, master: MasterId, version: crate::base::Version, ctx: &mut Ctx<'_>) {
         let learner = Behaviour::of(version).join_as_learner;
-        let since = ctx.now + PREPARATION_TIME;
-        self.joins.retain(|join| join.master != master);
-        self.joins.push(KubeadmJoin { master, stage: JoinStage::Add { learner }, since });
+        let since = ctx.now + JOIN_PREPARATION_TIME;
+        self.joins.retain(|join| join.replica != master);
+        self.joins.push(KubeadmJoin { replica: master, stage: JoinStage::Add { learner }, stage_started_at: since });
         ctx.at(since, Event::Joining(JoinEvent::Asks(master)));
     }
 
     /// Aborts a node's join because the node powered off.
     pub fn ends(&mut self, master: MasterId) {
-        self.joins.retain(|join| join.master != master);
+        self.joins.retain(|join| join.replica != master);
     }
 
     /// Handles a join event.
     pub fn step(&mut self, event: JoinEvent, ctx: &mut Ctx<'_>) {
         match event {
             JoinEvent::Asks(master) => {
-                if let Some(join) = self.joins.iter().find(|join| join.master == master) {
+                if let Some(join) = self.joins.iter().find(|join| join.replica == master) {
                     ctx.notify(Notice::Joining(JoinNotice::Reconfigure(join.next_member_change(), master)));
                 }
             }
             JoinEvent::Starts(master) => {
-                if self.joins.iter().any(|join| join.master == master) {
+                if self.joins.iter().any(|join| join.replica == master) {
                     ctx.notify(Notice::Joining(JoinNotice::StartMember(master)));
                 }
             }
@@ -95,11 +95,11 @@ impl Joins {
 
     /// Handles etcd's response to a joining node's membership change. `done` is true on success.
     pub fn answered(&mut self, master: MasterId, done: bool, ctx: &mut Ctx<'_>) {
-        let Some(index) = self.joins.iter().position(|join| join.master == master) else { return };
+        let Some(index) = self.joins.iter().position(|join| join.replica == master) else { return };
         let join = &mut self.joins[index];
         match (done, join.stage) {
-            (false, _) if ctx.now.since(join.since) < RETRY_TIMEOUT => {
-                ctx.after(RETRY_INTERVAL, Event::Joining(JoinEvent::Asks(master)));
+            (false, _) if ctx.now.since(join.stage_started_at) < ETCD_CALL_RETRY_TIMEOUT => {
+                ctx.after(ETCD_CALL_RETRY_INTERVAL, Event::Joining(JoinEvent::Asks(master)));
             }
             (true, JoinStage::Add { learner }) => {
                 let name = Name::new("join").part(u64::from(master.0));
@@ -108,8 +108,9 @@ impl Joins {
                 let starts = timings.sandbox.sample(&mut draw) + timings.container_start.sample(&mut draw);
                 ctx.after(starts, Event::Joining(JoinEvent::Starts(master)));
                 if learner {
-                    (join.stage, join.since) = (JoinStage::Promote, ctx.now + starts + RETRY_INTERVAL);
-                    ctx.at(join.since, Event::Joining(JoinEvent::Asks(master)));
+                    (join.stage, join.stage_started_at) =
+                        (JoinStage::Promote, ctx.now + starts + ETCD_CALL_RETRY_INTERVAL);
+                    ctx.at(join.stage_started_at, Event::Joining(JoinEvent::Asks(master)));
                 }
             }
             // The join has succeeded, or kubeadm has given up retrying.
@@ -123,9 +124,9 @@ impl Joins {
 impl KubeadmJoin {
     fn next_member_change(&self) -> MemberChange {
         match self.stage {
-            JoinStage::Add { learner: true } => MemberChange::AddLearner(self.master),
-            JoinStage::Add { learner: false } => MemberChange::AddVoter(self.master),
-            JoinStage::Promote => MemberChange::Promote(self.master),
+            JoinStage::Add { learner: true } => MemberChange::AddLearner(self.replica),
+            JoinStage::Add { learner: false } => MemberChange::AddVoter(self.replica),
+            JoinStage::Promote => MemberChange::Promote(self.replica),
         }
     }
 }

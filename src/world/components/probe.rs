@@ -54,17 +54,16 @@ pub struct Flight {
     pub key: (Name, u64),
 }
 
-/// The state of one synthetic probe.
 #[derive(Clone, Debug)]
 struct ProbeClient {
     name: Name,
     /// Number of requests sent so far. Seeds each request's random samples.
-    sent: u64,
+    requests_sent: u64,
     in_flight: u32,
     /// Whether the probe is at its in-flight limit and waiting for a request to finish.
-    waits: bool,
+    at_in_flight_limit: bool,
     /// Whether a timeout event is scheduled for the probe's oldest request.
-    timed: bool,
+    timeout_scheduled: bool,
 }
 
 /// All synthetic probes and their in-flight requests.
@@ -72,8 +71,8 @@ struct ProbeClient {
 pub struct Probes {
     clients: IdVec<ProbeId, ProbeClient>,
     /// In-flight requests keyed by id, and therefore in sending order.
-    flights: BTreeMap<u32, Flight>,
-    next: u32,
+    in_flight_requests: BTreeMap<u32, Flight>,
+    next_request_id: u32,
 }
 
 impl Probes {
@@ -82,7 +81,13 @@ impl Probes {
         let mut probes = Probes::default();
         for (probe, spec) in ctx.spec.probes.entries() {
             let name = Name::new("probe").with(Name::new(&spec.name));
-            probes.clients.push(ProbeClient { name, sent: 0, in_flight: 0, waits: false, timed: false });
+            probes.clients.push(ProbeClient {
+                name,
+                requests_sent: 0,
+                in_flight: 0,
+                at_in_flight_limit: false,
+                timeout_scheduled: false,
+            });
             let phase = ctx.draw(Purpose::Phase, name, 0).span_below(spec.interval);
             ctx.at(Time::ZERO + spec.from + phase, Event::Probe(ProbeEvent::Sends(probe)));
         }
@@ -96,12 +101,12 @@ impl Probes {
 
     /// Looks up an in-flight request. Returns `None` if it has finished.
     pub fn flight(&self, request: RequestId) -> Option<Flight> {
-        self.flights.get(&request.0).copied()
+        self.in_flight_requests.get(&request.0).copied()
     }
 
     /// Records that a request is connected to `server`. `taken` says whether the API server is processing it.
     pub fn goes_to(&mut self, request: RequestId, server: MasterId, taken: bool) {
-        if let Some(flight) = self.flights.get_mut(&request.0) {
+        if let Some(flight) = self.in_flight_requests.get_mut(&request.0) {
             flight.server = Some(server);
             flight.taken = taken;
         }
@@ -109,12 +114,13 @@ impl Probes {
 
     /// The in-flight requests that satisfy `wanted`, in sending order.
     pub fn matching(&self, wanted: impl Fn(&Flight) -> bool) -> Vec<RequestId> {
-        self.flights.iter().filter(|(_, flight)| wanted(flight)).map(|(id, _)| RequestId(*id)).collect()
+        self.in_flight_requests.iter().filter(|(_, flight)| wanted(flight)).map(|(id, _)| RequestId(*id)).collect()
     }
 
     /// The number of a probe's in-flight requests to `target`.
     pub fn in_flight(&self, probe: ProbeId, target: Option<MasterId>) -> u64 {
-        self.flights.values().filter(|flight| flight.probe == probe && flight.target == target).count() as u64
+        self.in_flight_requests.values().filter(|flight| flight.probe == probe && flight.target == target).count()
+            as u64
     }
 
     /// Samples a request's one-way network delay. `leg` is 0 for the request and 1 for the response.
@@ -131,38 +137,38 @@ impl Probes {
             return Vec::new();
         }
         let client = &mut self.clients[probe];
-        client.waits = spec.in_flight_max.is_some_and(|max| client.in_flight >= max);
-        if client.waits {
+        client.at_in_flight_limit = spec.in_flight_max.is_some_and(|max| client.in_flight >= max);
+        if client.at_in_flight_limit {
             return Vec::new();
         }
-        let overhead = spec.overhead.sample(&mut ctx.draw(Purpose::ProbeOverhead, client.name, client.sent));
+        let overhead = spec.overhead.sample(&mut ctx.draw(Purpose::ProbeOverhead, client.name, client.requests_sent));
         ctx.after(spec.interval + overhead, Event::Probe(ProbeEvent::Sends(probe)));
         let sent = spec
             .targets(ctx.spec.control_plane.replicas)
             .into_iter()
-            .map(|target| self.add_request(probe, target, ctx));
+            .map(|target| self.add_in_flight_request(probe, target, ctx));
         let sent = sent.collect();
         self.schedule_timeout(probe, ctx);
         sent
     }
 
-    fn add_request(&mut self, probe: ProbeId, target: Option<MasterId>, ctx: &Ctx<'_>) -> RequestId {
+    fn add_in_flight_request(&mut self, probe: ProbeId, target: Option<MasterId>, ctx: &Ctx<'_>) -> RequestId {
         let client = &mut self.clients[probe];
-        let key = (client.name, client.sent);
-        client.sent += 1;
+        let key = (client.name, client.requests_sent);
+        client.requests_sent += 1;
         client.in_flight += 1;
-        let id = FIRST_REQUEST_ID | self.next;
-        self.next = (self.next + 1) & !FIRST_REQUEST_ID;
-        self.flights.insert(id, Flight { probe, target, server: None, sent: ctx.now, taken: false, key });
+        let id = FIRST_REQUEST_ID | self.next_request_id;
+        self.next_request_id = (self.next_request_id + 1) & !FIRST_REQUEST_ID;
+        self.in_flight_requests.insert(id, Flight { probe, target, server: None, sent: ctx.now, taken: false, key });
         RequestId(id)
     }
 
     /// Schedules the timeout of a probe's oldest request, unless one is already scheduled.
     fn schedule_timeout(&mut self, probe: ProbeId, ctx: &mut Ctx<'_>) {
-        let oldest = self.flights.values().find(|flight| flight.probe == probe);
+        let oldest = self.in_flight_requests.values().find(|flight| flight.probe == probe);
         let client = &mut self.clients[probe];
-        if let Some(flight) = oldest.filter(|_| !client.timed) {
-            client.timed = true;
+        if let Some(flight) = oldest.filter(|_| !client.timeout_scheduled) {
+            client.timeout_scheduled = true;
             ctx.at(flight.sent + ctx.spec.probes[probe].timeout, Event::Probe(ProbeEvent::TimesOut(probe)));
         }
     }
@@ -172,10 +178,10 @@ impl Probes {
         let limit = ctx.spec.probes[probe].timeout;
         let due = |flight: &Flight| flight.probe == probe && flight.sent + limit <= ctx.now;
         let overdue = self.matching(due);
-        self.clients[probe].timed = false;
-        let rest = self.flights.values().find(|flight| flight.probe == probe && !due(flight));
+        self.clients[probe].timeout_scheduled = false;
+        let rest = self.in_flight_requests.values().find(|flight| flight.probe == probe && !due(flight));
         if let Some(at) = rest.map(|flight| flight.sent + limit) {
-            self.clients[probe].timed = true;
+            self.clients[probe].timeout_scheduled = true;
             ctx.at(at, Event::Probe(ProbeEvent::TimesOut(probe)));
         }
         overdue
@@ -184,7 +190,7 @@ impl Probes {
     /// Finishes a request whose response takes `back` to reach the probe. Returns the request, or `None` if it had
     /// already finished.
     pub fn ends(&mut self, request: RequestId, result: Outcome, back: Span, ctx: &mut Ctx<'_>) -> Option<Flight> {
-        let flight = self.flights.remove(&request.0)?;
+        let flight = self.in_flight_requests.remove(&request.0)?;
         let Flight { probe, target, sent, .. } = flight;
         let spec = &ctx.spec.probes[probe];
         let (name, ordinal) = flight.key;
@@ -196,8 +202,8 @@ impl Probes {
         ctx.note(Fact::Probed { probe, target, sent, result, took });
         let client = &mut self.clients[probe];
         client.in_flight -= 1;
-        if client.waits {
-            client.waits = false;
+        if client.at_in_flight_limit {
+            client.at_in_flight_limit = false;
             ctx.after(Span::ZERO, Event::Probe(ProbeEvent::Sends(probe)));
         }
         Some(flight)
@@ -211,7 +217,7 @@ mod tests {
     use crate::world::spec::{PlaneProbeSpec, ProbeKind, ProbeTarget};
     use crate::world::testkit::{FakeCluster, small_spec};
 
-    const PROBE: ProbeId = ProbeId(0);
+    const TEST_PROBE_ID: ProbeId = ProbeId(0);
 
     fn cluster_with_probe(customize_probe: impl FnOnce(&mut PlaneProbeSpec)) -> FakeCluster {
         let mut probe = PlaneProbeSpec {
@@ -235,7 +241,7 @@ mod tests {
     /// Runs all events. Requests for which `gets_response` returns true succeed immediately, and the others time out.
     fn run_probe(fake: &mut FakeCluster, gets_response: impl Fn(u64) -> bool) -> Vec<Fact> {
         let mut probes = Probes::begin(&mut fake.ctx());
-        while let Some(popped) = fake.out.queue.pop() {
+        while let Some(popped) = fake.effects.queue.pop() {
             fake.now = popped.at;
             let Event::Probe(event) = popped.event else { panic!("only probes are on this fake") };
             let mut ctx = fake.ctx();
@@ -256,8 +262,8 @@ mod tests {
                 ProbeEvent::Arrives(_) | ProbeEvent::Fails { .. } => panic!("nothing is sent here"),
             }
         }
-        assert_eq!(probes.in_flight(PROBE, Some(MasterId(1))), 0, "every request ends");
-        std::mem::take(&mut fake.out.facts)
+        assert_eq!(probes.in_flight(TEST_PROBE_ID, Some(MasterId(1))), 0, "every request ends");
+        std::mem::take(&mut fake.effects.facts)
     }
 
     fn send_times(facts: &[Fact]) -> Vec<Time> {

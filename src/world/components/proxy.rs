@@ -42,41 +42,40 @@ impl ProxyEvent {
     }
 }
 
-/// One kube-proxy.
 #[derive(Clone, Debug)]
-struct Proxy {
+struct KubeProxy {
     name: Name,
     client: ClientId,
     running: bool,
     /// Whether a sync is running or waiting for the rate limiter.
-    busy: bool,
+    sync_pending: bool,
     generation: u32,
-    syncs: u32,
-    gate: Bucket,
+    sync_count: u32,
+    rate_limiter: Bucket,
     /// Minimum time from the end of one sync to the start of the next.
-    rest: Span,
-    rests_until: Time,
+    min_sync_pause: Span,
+    next_sync_allowed_at: Time,
 }
 
 /// All simulated kube-proxies.
 #[derive(Clone, Debug, Default)]
 pub struct Proxies {
-    nodes: IdVec<NodeId, Option<Proxy>>,
+    nodes: IdVec<NodeId, Option<KubeProxy>>,
 }
 
 impl Proxies {
     /// Adds a node. `client` is `Some` if the node carries traffic, and only then is its kube-proxy simulated.
     pub fn add(&mut self, name: Name, client: Option<ClientId>) -> NodeId {
-        let proxy = |client| Proxy {
+        let proxy = |client| KubeProxy {
             name,
             client,
             running: false,
-            busy: false,
+            sync_pending: false,
             generation: 0,
-            syncs: 0,
-            gate: Bucket::new(0, 0),
-            rest: Span::ZERO,
-            rests_until: Time::ZERO,
+            sync_count: 0,
+            rate_limiter: Bucket::new(0, 0),
+            min_sync_pause: Span::ZERO,
+            next_sync_allowed_at: Time::ZERO,
         };
         self.nodes.push(client.map(proxy))
     }
@@ -94,14 +93,14 @@ impl Proxies {
     /// Whether a sync is running or waiting for the rate limiter. If so, new watch updates are read only when that sync
     /// starts or ends.
     pub fn is_busy(&self, node: NodeId) -> bool {
-        self.nodes[node].as_ref().is_some_and(|proxy| proxy.running && proxy.busy)
+        self.nodes[node].as_ref().is_some_and(|proxy| proxy.running && proxy.sync_pending)
     }
 
     /// Initialises a node's kube-proxy at the start of a run: running, with up-to-date kernel rules.
     pub fn begin(&mut self, node: NodeId, version: Version, ctx: &mut Ctx<'_>) {
         if let Some(proxy) = &mut self.nodes[node] {
             proxy.running = true;
-            (proxy.gate, proxy.rest) = sync_rate_limit(version, ctx);
+            (proxy.rate_limiter, proxy.min_sync_pause) = sync_rate_limit(version, ctx);
             ctx.notify(Notice::Rules(node, Revision(0), ctx.store.revision()));
         }
     }
@@ -130,7 +129,7 @@ impl Proxies {
     pub fn heard(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         if let Some(proxy) = &mut self.nodes[node]
             && proxy.running
-            && !proxy.busy
+            && !proxy.sync_pending
         {
             self.request_sync(node, ctx);
         }
@@ -139,8 +138,8 @@ impl Proxies {
     /// Starts a sync as soon as the rate limiter allows.
     fn request_sync(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let Some(proxy) = &mut self.nodes[node] else { return };
-        proxy.busy = true;
-        let start = proxy.gate.take(1, ctx.now).max(proxy.rests_until);
+        proxy.sync_pending = true;
+        let start = proxy.rate_limiter.take(1, ctx.now).max(proxy.next_sync_allowed_at);
         let generation = proxy.generation;
         match start <= ctx.now {
             true => self.start_sync(node, ctx),
@@ -150,8 +149,8 @@ impl Proxies {
 
     fn start_sync(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let Some(proxy) = &mut self.nodes[node] else { return };
-        proxy.syncs += 1;
-        let mut draw = ctx.draw(Purpose::ProxySync, proxy.name, u64::from(proxy.syncs));
+        proxy.sync_count += 1;
+        let mut draw = ctx.draw(Purpose::ProxySync, proxy.name, u64::from(proxy.sync_count));
         let (lasts, generation) = (ctx.spec.timings.proxy_sync.sample(&mut draw), proxy.generation);
         let revision = ctx.cursor(proxy.client);
         ctx.after(lasts, Event::Proxy(ProxyEvent::Synced { node, generation, revision }));
@@ -159,7 +158,7 @@ impl Proxies {
 
     fn finish_sync(&mut self, node: NodeId, revision: Revision, ctx: &mut Ctx<'_>) {
         let Some(proxy) = &mut self.nodes[node] else { return };
-        (proxy.busy, proxy.rests_until) = (false, ctx.now + proxy.rest);
+        (proxy.sync_pending, proxy.next_sync_allowed_at) = (false, ctx.now + proxy.min_sync_pause);
         let client = proxy.client;
         ctx.notify(Notice::Rules(node, ctx.rules.revision(node), revision));
         if ctx.cursor(client) > revision {
@@ -171,11 +170,11 @@ impl Proxies {
     pub fn starts(&mut self, node: NodeId, version: Version, ctx: &mut Ctx<'_>) {
         let Some(proxy) = &mut self.nodes[node] else { return };
         proxy.running = true;
-        proxy.busy = true;
+        proxy.sync_pending = true;
         proxy.generation += 1;
-        proxy.syncs += 1;
-        (proxy.gate, proxy.rest) = sync_rate_limit(version, ctx);
-        let mut draw = ctx.draw(Purpose::ProxySync, proxy.name, u64::from(proxy.syncs));
+        proxy.sync_count += 1;
+        (proxy.rate_limiter, proxy.min_sync_pause) = sync_rate_limit(version, ctx);
+        let mut draw = ctx.draw(Purpose::ProxySync, proxy.name, u64::from(proxy.sync_count));
         // A CNI plugin that replaces kube-proxy has loaded the Services by the time that it gives pods a network.
         let wait = match ctx.store.layout().network.has_ebpf_proxy {
             true => Span::ZERO,
@@ -189,7 +188,7 @@ impl Proxies {
     pub fn stops(&mut self, node: NodeId) {
         if let Some(proxy) = &mut self.nodes[node] {
             proxy.running = false;
-            proxy.busy = false;
+            proxy.sync_pending = false;
             proxy.generation += 1;
         }
     }
@@ -225,7 +224,7 @@ mod tests {
         fake.watches = watches;
         fake.net = Network::default();
         fake.net.add(true);
-        let node = fake.rules.add();
+        let node = fake.proxy_rules.add();
         let mut proxies = Proxies::default();
         proxies.add(Name::new("clients/0"), Some(client));
         (fake, proxies, node)
@@ -234,13 +233,13 @@ mod tests {
     /// Runs kube-proxy's events until none is left, and returns when each sync finished.
     fn run_syncs(fake: &mut FakeCluster, proxies: &mut Proxies) -> Vec<Time> {
         let mut done = Vec::new();
-        while let Some(popped) = fake.out.queue.pop() {
+        while let Some(popped) = fake.effects.queue.pop() {
             fake.now = popped.at;
             let Event::Proxy(event) = popped.event else { panic!("only proxies act here") };
             proxies.step(event, &mut fake.ctx());
-            for notice in std::mem::take(&mut fake.out.notices) {
+            for notice in std::mem::take(&mut fake.effects.notices) {
                 if let Notice::Rules(node, _, revision) = notice {
-                    fake.rules.set(node, revision);
+                    fake.proxy_rules.set(node, revision);
                     done.push(fake.now);
                 }
             }
@@ -253,7 +252,7 @@ mod tests {
     fn from_1_20_kube_proxy_syncs_twice_in_a_burst_and_then_once_a_second() {
         let (mut fake, mut proxies, node) = cluster_with_proxy();
         proxies.begin(node, Version::new(1, 20, 2), &mut fake.ctx());
-        fake.out.notices.clear();
+        fake.effects.notices.clear();
         fake.now = Time::ZERO + Span::secs(100);
         let mut done = Vec::new();
         for _ in 0..4 {
@@ -270,7 +269,7 @@ mod tests {
     fn before_1_20_kube_proxy_syncs_every_change_immediately() {
         let (mut fake, mut proxies, node) = cluster_with_proxy();
         proxies.begin(node, Version::new(1, 19, 0), &mut fake.ctx());
-        fake.out.notices.clear();
+        fake.effects.notices.clear();
         for _ in 0..5 {
             proxies.heard(node, &mut fake.ctx());
         }

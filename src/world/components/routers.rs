@@ -40,14 +40,14 @@ struct IngressController {
     client: ClientId,
     running: bool,
     /// Whether a sync is running or waiting for the rate limiter.
-    busy: bool,
+    sync_pending: bool,
     generation: u32,
-    syncs: u32,
-    gate: Bucket,
-    /// The EndpointSlice revision that the data plane uses. 0 before the first sync.
-    follows: Revision,
+    sync_count: u32,
+    rate_limiter: Bucket,
+    /// The EndpointSlice revision that the controller's routes reflect. 0 before the first sync.
+    applied_revision: Revision,
     /// The revision that the running sync will apply.
-    given: Revision,
+    pending_revision: Revision,
 }
 
 /// All ingress controllers.
@@ -69,12 +69,12 @@ impl Routers {
             app,
             client,
             running: false,
-            busy: false,
+            sync_pending: false,
             generation: 0,
-            syncs: 0,
-            gate: Bucket::new(0, 0),
-            follows: Revision(0),
-            given: Revision(0),
+            sync_count: 0,
+            rate_limiter: Bucket::new(0, 0),
+            applied_revision: Revision(0),
+            pending_revision: Revision(0),
         };
         self.pods.insert(pod, router);
     }
@@ -83,18 +83,18 @@ impl Routers {
     pub fn begin(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(router) = self.pods.get_mut(&pod) else { return };
         router.running = true;
-        router.gate = sync_rate_limiter(router.app, ctx);
-        router.follows = ctx.store.revision();
+        router.rate_limiter = sync_rate_limiter(router.app, ctx);
+        router.applied_revision = ctx.store.revision();
     }
 
     /// Starts a pod's ingress controller. It has no routes until it has listed the EndpointSlices and completed a sync.
     pub fn starts(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(router) = self.pods.get_mut(&pod) else { return };
         router.running = true;
-        router.busy = false;
+        router.sync_pending = false;
         router.generation += 1;
-        router.gate = sync_rate_limiter(router.app, ctx);
-        let before = std::mem::replace(&mut router.follows, Revision(0));
+        router.rate_limiter = sync_rate_limiter(router.app, ctx);
+        let before = std::mem::replace(&mut router.applied_revision, Revision(0));
         if before != Revision(0) {
             ctx.notify(Notice::Routes(pod, before, Revision(0)));
         }
@@ -104,14 +104,14 @@ impl Routers {
     pub fn stops(&mut self, pod: PodId) {
         if let Some(router) = self.pods.get_mut(&pod) {
             router.running = false;
-            router.busy = false;
+            router.sync_pending = false;
             router.generation += 1;
         }
     }
 
     /// Handles EndpointSlice or route changes from a pod's watch by requesting a sync, unless one is pending.
     pub fn heard(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        if self.pods.get(&pod).is_some_and(|router| router.running && !router.busy) {
+        if self.pods.get(&pod).is_some_and(|router| router.running && !router.sync_pending) {
             self.request_sync(pod, ctx);
         }
     }
@@ -135,8 +135,8 @@ impl Routers {
 
     fn request_sync(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(router) = self.pods.get_mut(&pod) else { return };
-        router.busy = true;
-        let (start, generation) = (router.gate.take(1, ctx.now), router.generation);
+        router.sync_pending = true;
+        let (start, generation) = (router.rate_limiter.take(1, ctx.now), router.generation);
         match start <= ctx.now {
             true => self.start_sync(pod, ctx),
             false => ctx.at(start, Event::Router(RouterEvent::Syncs { pod, generation })),
@@ -146,18 +146,18 @@ impl Routers {
     fn start_sync(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(router) = self.pods.get_mut(&pod) else { return };
         let Some(spec) = &ctx.spec.apps[router.app].router else { return };
-        router.syncs += 1;
-        let mut draw = ctx.draw(Purpose::RouterSync, router.name, u64::from(router.syncs));
+        router.sync_count += 1;
+        let mut draw = ctx.draw(Purpose::RouterSync, router.name, u64::from(router.sync_count));
         let (lasts, generation) = (spec.apply.sample(&mut draw), router.generation);
-        router.given = ctx.cursor(router.client);
+        router.pending_revision = ctx.cursor(router.client);
         ctx.after(lasts, Event::Router(RouterEvent::Synced { pod, generation }));
     }
 
     fn finish_sync(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(router) = self.pods.get_mut(&pod) else { return };
-        router.busy = false;
-        let revision = router.given;
-        let before = std::mem::replace(&mut router.follows, revision);
+        router.sync_pending = false;
+        let revision = router.pending_revision;
+        let before = std::mem::replace(&mut router.applied_revision, revision);
         let client = router.client;
         ctx.notify(Notice::Routes(pod, before, revision));
         if ctx.cursor(client) > revision {

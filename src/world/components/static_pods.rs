@@ -55,78 +55,79 @@ pub enum SwapTurn {
 
 /// The static pod manifest of one process on one control-plane node.
 #[derive(Clone, Copy, Debug)]
-struct Manifest {
+struct StaticPodManifest {
     /// The version of the manifest on disk. `None` means the version that the instance came with.
-    wanted: Option<Version>,
+    manifest_version: Option<Version>,
     /// The version that the process was last started with.
-    started: Version,
-    swaps: u32,
+    started_version: Version,
+    replacement_count: u32,
 }
 
 /// The static pod manifests of all control-plane nodes.
 #[derive(Clone, Debug, Default)]
 pub struct StaticPods {
-    masters: IdVec<MasterId, [Manifest; 4]>,
+    manifests: IdVec<MasterId, [StaticPodManifest; 4]>,
 }
 
 impl StaticPods {
     /// Creates manifests of `version` for `masters` control-plane nodes.
     pub fn new(masters: u32, version: Version) -> StaticPods {
-        let manifest = Manifest { wanted: None, started: version, swaps: 0 };
-        StaticPods { masters: (0..masters).map(|_| [manifest; 4]).collect() }
+        let manifest = StaticPodManifest { manifest_version: None, started_version: version, replacement_count: 0 };
+        StaticPods { manifests: (0..masters).map(|_| [manifest; 4]).collect() }
     }
 
     /// Adds manifests of `version` for a new control-plane node.
     pub fn add_master(&mut self, version: Version) {
-        self.masters.push([Manifest { wanted: None, started: version, swaps: 0 }; 4]);
+        self.manifests
+            .push([StaticPodManifest { manifest_version: None, started_version: version, replacement_count: 0 }; 4]);
     }
 
     /// The version that a process was last started with.
     pub fn started(&self, master: MasterId, process: MasterProcess) -> Version {
-        self.masters[master][process as usize].started
+        self.manifests[master][process as usize].started_version
     }
 
     /// Records that a static pod's process starts, and returns its version: that of its updated manifest, if any, or
     /// else `machine`, the version that the instance came with.
     pub fn starts(&mut self, master: MasterId, process: MasterProcess, machine: Version) -> Version {
-        let manifest = &mut self.masters[master][process as usize];
-        manifest.started = manifest.wanted.unwrap_or(machine);
-        manifest.started
+        let manifest = &mut self.manifests[master][process as usize];
+        manifest.started_version = manifest.manifest_version.unwrap_or(machine);
+        manifest.started_version
     }
 
     /// Makes a node's static pods keep their versions, whatever is installed on the node later.
-    pub(crate) fn pin_versions(&mut self, master: MasterId) {
-        for manifest in &mut self.masters[master] {
-            manifest.wanted.get_or_insert(manifest.started);
+    pub(crate) fn pin_versions(&mut self, replica: MasterId) {
+        for manifest in &mut self.manifests[replica] {
+            manifest.manifest_version.get_or_insert(manifest.started_version);
         }
     }
 
     /// Cancels the pod replacements in progress on a node that powered off. The manifests on disk remain.
     pub fn machine_off(&mut self, master: MasterId) {
-        for manifest in &mut self.masters[master] {
-            manifest.swaps += 1;
+        for manifest in &mut self.manifests[master] {
+            manifest.replacement_count += 1;
         }
     }
 
     /// Discards a control-plane node's replaced manifests, because a new instance brings its own.
     pub fn machine_replaced(&mut self, master: MasterId) {
-        for manifest in &mut self.masters[master] {
-            manifest.wanted = None;
+        for manifest in &mut self.manifests[master] {
+            manifest.manifest_version = None;
         }
     }
 
     /// Makes the kubelet restart a static pod from its current manifest.
     pub fn restart(&mut self, master: MasterId, process: MasterProcess, ctx: &mut Ctx<'_>) {
-        let manifest = self.masters[master][process as usize];
-        self.swap(master, process, manifest.wanted.unwrap_or(manifest.started), ctx);
+        let manifest = self.manifests[master][process as usize];
+        self.swap(master, process, manifest.manifest_version.unwrap_or(manifest.started_version), ctx);
     }
 
     /// Replaces a static pod's manifest and schedules the kubelet's reaction.
     pub fn swap(&mut self, master: MasterId, process: MasterProcess, version: Version, ctx: &mut Ctx<'_>) {
-        let manifest = &mut self.masters[master][process as usize];
-        manifest.wanted = Some(version);
-        manifest.swaps += 1;
-        let event = StaticPodEvent { master, process, turn: SwapTurn::Stops, swap: manifest.swaps };
+        let manifest = &mut self.manifests[master][process as usize];
+        manifest.manifest_version = Some(version);
+        manifest.replacement_count += 1;
+        let event = StaticPodEvent { master, process, turn: SwapTurn::Stops, swap: manifest.replacement_count };
         let hears = ctx.spec.timings.pod_worker;
         let after =
             hears.sample(&mut ctx.draw(Purpose::PodWorker, random_stream_name(master, process), u64::from(event.swap)));
@@ -136,7 +137,7 @@ impl StaticPods {
     /// Handles a step in replacing a static pod. `runs` says whether the old process is still running.
     pub fn step(&mut self, event: StaticPodEvent, runs: bool, ctx: &mut Ctx<'_>) {
         let StaticPodEvent { master, process, turn, swap } = event;
-        if self.masters[master][process as usize].swaps != swap {
+        if self.manifests[master][process as usize].replacement_count != swap {
             return;
         }
         match turn {
@@ -162,6 +163,6 @@ impl StaticPods {
     }
 }
 
-fn random_stream_name(master: MasterId, process: MasterProcess) -> Name {
-    Name::new("static-pod").part(u64::from(master.0)).part(process as u64)
+fn random_stream_name(replica: MasterId, process: MasterProcess) -> Name {
+    Name::new("static-pod").part(u64::from(replica.0)).part(process as u64)
 }

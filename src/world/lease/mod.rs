@@ -24,15 +24,15 @@ use polls::{PollCursor, PollSchedule};
 
 /// Initial CrashLoopBackOff delay, which doubles with each further exit. Source: kubelet `pkg/kubelet/kubelet.go`
 /// `backOffPeriod`; the first restart is immediate (`doBackOff`).
-const CRASH_BACKOFF: Span = Span::secs(10);
+const CRASH_BACKOFF_INITIAL: Span = Span::secs(10);
 /// Maximum CrashLoopBackOff delay. Source: kubelet `MaxContainerBackOff`.
 const CRASH_BACKOFF_MAX: Span = Span::secs(300);
 /// Time without an exit after which the CrashLoopBackOff delay resets: twice the maximum delay. Source: client-go
 /// `util/flowcontrol`.
-const CRASH_BACKOFF_RESET: Span = Span::secs(600);
+const CRASH_BACKOFF_RESET_AFTER: Span = Span::secs(600);
 
 /// The speed of a clock without drift, as a percentage of real time.
-const NORMAL_CLOCK_SPEED: u32 = 100;
+const NORMAL_CLOCK_SPEED_PERCENT: u32 = 100;
 
 /// An internal event of a Lease-based leader election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,26 +64,26 @@ pub enum LeaseEvent {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LeadershipChange {
     /// The process on this control-plane node has become the leader.
-    Leads(MasterId),
+    StartedLeading(MasterId),
     /// The leader process on this control-plane node has exited.
-    Yields(MasterId),
+    StoppedLeading(MasterId),
 }
 
 /// A leader's Lease renewal schedule: renewals occur at `phase + k * retry`, except strictly between `before` and
 /// `from`.
 #[derive(Clone, Copy, Debug)]
 struct RenewalSchedule {
-    phase: Time,
-    from: Time,
-    before: Time,
+    renewal_origin: Time,
+    resumed_at: Time,
+    last_before_outage: Time,
     /// The time of the last successful renewal, if renewals are currently failing.
-    stopped: Option<Time>,
+    stopped_at: Option<Time>,
 }
 
 impl RenewalSchedule {
     fn last_renewal(&self, now: Time, retry_period: Span) -> Time {
-        let tick = now.last_tick(self.phase, retry_period).filter(|tick| *tick >= self.from);
-        self.stopped.unwrap_or(tick.unwrap_or(self.before))
+        let tick = now.last_tick(self.renewal_origin, retry_period).filter(|tick| *tick >= self.resumed_at);
+        self.stopped_at.unwrap_or(tick.unwrap_or(self.last_before_outage))
     }
 }
 
@@ -91,74 +91,78 @@ impl RenewalSchedule {
 /// standby first saw that state (`at`).
 #[derive(Clone, Copy, Debug)]
 struct LeaseObservation {
-    record: Revision,
-    renewal: Time,
-    at: Time,
+    revision: Revision,
+    renew_time: Time,
+    observed_at: Time,
 }
 
 /// The process on one control-plane node that takes part in the leader election.
 #[derive(Clone, Copy, Debug)]
-struct Candidate {
+struct LeaseCandidate {
     name: Name,
     running: bool,
     incarnation: u32,
     version: Version,
     /// Whether the process's API writes can currently succeed.
-    served: bool,
-    served_since: Time,
+    has_api_access: bool,
+    api_access_since: Time,
     started: Option<Time>,
-    alarm: u32,
-    seen: Option<LeaseObservation>,
-    term: Option<RenewalSchedule>,
+    timer_generation: u32,
+    last_observation: Option<LeaseObservation>,
+    renewal_schedule: Option<RenewalSchedule>,
     acquiring: bool,
     /// Number of consecutive exits caused by a missed renew deadline. Determines the restart back-off.
-    exits: u32,
+    consecutive_exits: u32,
     last_exit: Time,
     /// The speed of the process's clock, as a percentage of real time.
-    pace: u32,
+    clock_speed_percent: u32,
     /// The most recently computed time at which this process polls the Lease, cached to speed up the search for later
     /// polls.
-    polled: Option<PollCursor>,
+    cached_poll: Option<PollCursor>,
 }
 
 /// The election's view of the Lease: the revision at which it was acquired (`since`), the leader that is renewing it,
 /// and the last renew time (`renewed`) if none is.
 #[derive(Clone, Copy, Debug)]
 struct LeaseRecord {
-    since: Revision,
-    renewing: Option<MasterId>,
-    renewed: Time,
+    acquired_revision: Revision,
+    renewing_leader: Option<MasterId>,
+    last_renew_time: Time,
     /// Whether the leader has sent a request to release the Lease.
     releasing: bool,
 }
 
-impl Candidate {
+impl LeaseCandidate {
     /// Converts a duration on this process's possibly drifting clock into real time.
     fn local_to_real_duration(&self, span: Span) -> Span {
-        if self.pace == NORMAL_CLOCK_SPEED { span } else { span * u64::from(NORMAL_CLOCK_SPEED) / u64::from(self.pace) }
+        if self.clock_speed_percent == NORMAL_CLOCK_SPEED_PERCENT {
+            span
+        } else {
+            span * u64::from(NORMAL_CLOCK_SPEED_PERCENT) / u64::from(self.clock_speed_percent)
+        }
     }
     /// Creates the candidate for control-plane node `slot`, with its process not running.
-    fn stopped(component: Component, slot: usize) -> Candidate {
+    fn stopped(component: Component, slot: usize) -> LeaseCandidate {
         let process = Name::new(match component {
             Component::ControllerManager => "kube-controller-manager",
             Component::Scheduler => "kube-scheduler",
         });
-        Candidate {
+        LeaseCandidate {
             name: Name::new("master").part(slot as u64).with(process),
-            polled: None,
+            cached_poll: None,
             running: false,
             incarnation: 0,
             version: Version::default(),
-            served: true,
-            served_since: Time::ZERO,
+            has_api_access: true,
+            api_access_since: Time::ZERO,
             started: None,
-            alarm: 0,
-            seen: None,
-            term: None,
+            timer_generation: 0,
+            last_observation: None,
+            renewal_schedule: None,
             acquiring: false,
-            exits: 0,
+            consecutive_exits: 0,
             last_exit: Time::ZERO,
-            pace: NORMAL_CLOCK_SPEED,
+            clock_speed_percent: NORMAL_CLOCK_SPEED_PERCENT,
         }
     }
 }
@@ -168,24 +172,29 @@ impl Candidate {
 pub(crate) struct Election {
     component: Component,
     clients: Vec<ClientId>,
-    candidates: IdVec<MasterId, Candidate>,
+    candidates: IdVec<MasterId, LeaseCandidate>,
     record: LeaseRecord,
     /// Whether every poll is scheduled as an event. Tests set this to check that skipping polls does not change
     /// results.
-    eager: bool,
+    schedules_every_poll: bool,
 }
 
 impl Election {
     /// Creates an election with one stopped candidate for each API client in `clients`, one per control-plane node.
     pub(crate) fn new(component: Component, clients: Vec<ClientId>) -> Election {
-        let candidates = (0..clients.len()).map(|slot| Candidate::stopped(component, slot)).collect();
-        let record = LeaseRecord { since: Revision(0), renewing: None, renewed: Time::ZERO, releasing: false };
-        Election { component, clients, candidates, record, eager: false }
+        let candidates = (0..clients.len()).map(|slot| LeaseCandidate::stopped(component, slot)).collect();
+        let record = LeaseRecord {
+            acquired_revision: Revision(0),
+            renewing_leader: None,
+            last_renew_time: Time::ZERO,
+            releasing: false,
+        };
+        Election { component, clients, candidates, record, schedules_every_poll: false }
     }
 
     /// Adds a stopped candidate for a new control-plane node.
     pub(crate) fn add_candidate(&mut self, client: ClientId) {
-        self.candidates.push(Candidate::stopped(self.component, self.clients.len()));
+        self.candidates.push(LeaseCandidate::stopped(self.component, self.clients.len()));
         self.clients.push(client);
     }
 
@@ -199,48 +208,60 @@ impl Election {
         }
         let phase = ctx.draw(Purpose::Phase, self.candidates[leader].name, 0).span_below(retry);
         let phase = Time::ZERO + phase;
-        self.candidates[leader].term = Some(RenewalSchedule { phase, from: phase, before: Time::ZERO, stopped: None });
+        self.candidates[leader].renewal_schedule = Some(RenewalSchedule {
+            renewal_origin: phase,
+            resumed_at: phase,
+            last_before_outage: Time::ZERO,
+            stopped_at: None,
+        });
         let since = ctx.store.lease(self.component).1;
-        self.record = LeaseRecord { since, renewing: Some(leader), renewed: Time::ZERO, releasing: false };
+        self.record = LeaseRecord {
+            acquired_revision: since,
+            renewing_leader: Some(leader),
+            last_renew_time: Time::ZERO,
+            releasing: false,
+        };
         self.schedule_standby_polls(ctx);
     }
 
     /// Sets the speed of this node's clock as a percentage of real time (at least 1). Timers that are already scheduled
     /// are not affected.
-    pub(crate) fn set_clock_speed(&mut self, master: MasterId, speed_percent: u32) {
-        self.candidates[master].pace = speed_percent.max(1);
+    pub(crate) fn set_clock_speed(&mut self, replica: MasterId, speed_percent: u32) {
+        self.candidates[replica].clock_speed_percent = speed_percent.max(1);
     }
 
     /// Returns the control-plane node whose process is acting as leader, if any.
     pub(crate) fn leader(&self) -> Option<MasterId> {
-        self.record.renewing.or_else(|| self.candidates.ids().find(|master| self.candidates[*master].term.is_some()))
+        self.record
+            .renewing_leader
+            .or_else(|| self.candidates.ids().find(|master| self.candidates[*master].renewal_schedule.is_some()))
     }
     /// Returns whether the process on this control-plane node is acting as leader.
     #[cfg(test)]
-    pub(crate) fn is_leader(&self, master: MasterId) -> bool {
-        self.candidates[master].term.is_some()
+    pub(crate) fn is_leader(&self, replica: MasterId) -> bool {
+        self.candidates[replica].renewal_schedule.is_some()
     }
     /// Returns whether the process on this control-plane node is running.
-    pub(crate) fn is_running(&self, master: MasterId) -> bool {
-        self.candidates[master].running
+    pub(crate) fn is_running(&self, replica: MasterId) -> bool {
+        self.candidates[replica].running
     }
     /// Returns how many times the process on this control-plane node has been started since the run began.
-    pub(crate) fn incarnation(&self, master: MasterId) -> u32 {
-        self.candidates[master].incarnation
+    pub(crate) fn incarnation(&self, replica: MasterId) -> u32 {
+        self.candidates[replica].incarnation
     }
     /// Returns the Kubernetes version of the process on this control-plane node.
-    pub(crate) fn version(&self, master: MasterId) -> Version {
-        self.candidates[master].version
+    pub(crate) fn version(&self, replica: MasterId) -> Version {
+        self.candidates[replica].version
     }
-    /// Returns the stable name of this node's process, which differs for each restart.
-    pub(crate) fn random_stream_name(&self, master: MasterId) -> Name {
-        let candidate = &self.candidates[master];
+    /// Returns the name that seeds the random samples of this node's process. It differs for each restart.
+    pub(crate) fn random_stream_name(&self, replica: MasterId) -> Name {
+        let candidate = &self.candidates[replica];
         candidate.name.part(u64::from(candidate.incarnation))
     }
 
     /// Starts the process on this control-plane node. Does nothing if it is already running.
-    pub(crate) fn start_candidate(&mut self, master: MasterId, version: Version, ctx: &mut Ctx<'_>) {
-        let candidate = &mut self.candidates[master];
+    pub(crate) fn start_candidate(&mut self, replica: MasterId, version: Version, ctx: &mut Ctx<'_>) {
+        let candidate = &mut self.candidates[replica];
         if candidate.running {
             return;
         }
@@ -248,20 +269,20 @@ impl Election {
         candidate.incarnation += 1;
         candidate.version = version;
         candidate.started = Some(ctx.now);
-        candidate.seen = None;
-        self.schedule_poll(master, ctx.now, ctx);
+        candidate.last_observation = None;
+        self.schedule_poll(replica, ctx.now, ctx);
     }
 
     /// Stops the process with a signal; it stays down until [`Election::start_candidate`]. On SIGTERM, a leading
     /// kube-scheduler releases the Lease if its version supports that.
     pub(crate) fn signal_candidate(
         &mut self,
-        master: MasterId,
+        replica: MasterId,
         signal: Signal,
         ctx: &mut Ctx<'_>,
     ) -> Option<LeadershipChange> {
-        let candidate = &mut self.candidates[master];
-        candidate.alarm += 1;
+        let candidate = &mut self.candidates[replica];
+        candidate.timer_generation += 1;
         if !candidate.running {
             return None;
         }
@@ -269,45 +290,46 @@ impl Election {
             Component::ControllerManager => false,
             Component::Scheduler => Behaviour::of(candidate.version).scheduler_releases_lease,
         };
-        if signal == Signal::Term && releases && self.record.renewing == Some(master) {
-            let change = Change::Lease { component: self.component, holder: None, known: self.record.since };
-            ctx.write(self.clients[master.index()], change, Reply::Never);
+        if signal == Signal::Term && releases && self.record.renewing_leader == Some(replica) {
+            let change =
+                Change::Lease { component: self.component, holder: None, known: self.record.acquired_revision };
+            ctx.write(self.clients[replica.index()], change, Reply::Never);
             self.record.releasing = true;
         }
-        self.stop_process(master, ctx)
+        self.stop_process(replica, ctx)
     }
 
     /// Sets whether the process's API writes can succeed, and stops or resumes its Lease renewals or polls accordingly.
-    pub(crate) fn set_api_access(&mut self, master: MasterId, has_access: bool, ctx: &mut Ctx<'_>) {
-        if self.candidates[master].served == has_access {
+    pub(crate) fn set_api_access(&mut self, replica: MasterId, has_access: bool, ctx: &mut Ctx<'_>) {
+        if self.candidates[replica].has_api_access == has_access {
             return;
         }
         if !has_access {
-            self.record_observation(master, ctx);
+            self.record_observation(replica, ctx);
         }
-        self.candidates[master].served = has_access;
+        self.candidates[replica].has_api_access = has_access;
         if has_access {
-            self.candidates[master].served_since = ctx.now;
+            self.candidates[replica].api_access_since = ctx.now;
         }
-        match (self.candidates[master].term, has_access) {
-            (Some(_), false) => self.stop_renewals(master, ctx),
-            (Some(term), true) => self.resume_renewals(master, term, ctx),
-            (None, _) => self.schedule_poll(master, ctx.now, ctx),
+        match (self.candidates[replica].renewal_schedule, has_access) {
+            (Some(_), false) => self.stop_renewals(replica, ctx),
+            (Some(term), true) => self.resume_renewals(replica, term, ctx),
+            (None, _) => self.schedule_poll(replica, ctx.now, ctx),
         }
     }
 
     /// Handles one election event and returns the resulting change of leadership, if any.
     pub(crate) fn handle_event(&mut self, event: LeaseEvent, ctx: &mut Ctx<'_>) -> Option<LeadershipChange> {
         match event {
-            LeaseEvent::Poll { master, alarm } if self.candidates[master].alarm == alarm => {
+            LeaseEvent::Poll { master, alarm } if self.candidates[master].timer_generation == alarm => {
                 self.poll_lease(master, ctx)
             }
-            LeaseEvent::Expires { master, alarm } if self.candidates[master].alarm == alarm => {
+            LeaseEvent::Expires { master, alarm } if self.candidates[master].timer_generation == alarm => {
                 let turn = self.stop_process(master, ctx);
                 self.schedule_restart(master, ctx);
                 turn
             }
-            LeaseEvent::Returns { master, alarm } if self.candidates[master].alarm == alarm => {
+            LeaseEvent::Returns { master, alarm } if self.candidates[master].timer_generation == alarm => {
                 self.start_candidate(master, self.candidates[master].version, ctx);
                 None
             }
@@ -318,147 +340,159 @@ impl Election {
     /// Handles the API server's response to the current process's attempt to acquire the Lease.
     pub(crate) fn on_acquire_response(
         &mut self,
-        master: MasterId,
+        replica: MasterId,
         result: Outcome,
         ctx: &mut Ctx<'_>,
     ) -> Option<LeadershipChange> {
-        let candidate = &mut self.candidates[master];
+        let candidate = &mut self.candidates[replica];
         if !candidate.acquiring {
             return None;
         }
         candidate.acquiring = false;
         if result.is_ok() {
-            return self.become_leader(master, ctx);
+            return self.become_leader(replica, ctx);
         }
-        self.schedule_poll(master, ctx.now + Span::nanos(1), ctx);
+        self.schedule_poll(replica, ctx.now + Span::nanos(1), ctx);
         None
     }
 
-    fn poll_lease(&mut self, master: MasterId, ctx: &mut Ctx<'_>) -> Option<LeadershipChange> {
+    fn poll_lease(&mut self, replica: MasterId, ctx: &mut Ctx<'_>) -> Option<LeadershipChange> {
         let later = ctx.now + Span::nanos(1);
         let (lease, since) = ctx.store.lease(self.component);
-        if lease.holder == Some((master, self.candidates[master].incarnation)) {
-            return self.become_leader(master, ctx);
+        if lease.holder == Some((replica, self.candidates[replica].incarnation)) {
+            return self.become_leader(replica, ctx);
         }
-        self.record_observation(master, ctx);
+        self.record_observation(replica, ctx);
         let duration =
-            self.candidates[master].local_to_real_duration(ctx.spec.control_plane.controllers.lease_duration);
-        let stale = self.candidates[master].seen.is_some_and(|seen| ctx.now >= seen.at + duration);
+            self.candidates[replica].local_to_real_duration(ctx.spec.control_plane.controllers.lease_duration);
+        let stale =
+            self.candidates[replica].last_observation.is_some_and(|seen| ctx.now >= seen.observed_at + duration);
         if stale || self.is_released(lease, since) {
-            let candidate = &mut self.candidates[master];
+            let candidate = &mut self.candidates[replica];
             candidate.acquiring = true;
-            let holder = Some((master, candidate.incarnation));
+            let holder = Some((replica, candidate.incarnation));
             let change = Change::Lease { component: self.component, holder, known: since };
-            let to = lease_reply_to(self.component, master, candidate.incarnation);
-            ctx.write(self.clients[master.index()], change, Reply::Always(to));
+            let to = lease_reply_to(self.component, replica, candidate.incarnation);
+            ctx.write(self.clients[replica.index()], change, Reply::Always(to));
         } else {
-            self.schedule_poll(master, later, ctx);
+            self.schedule_poll(replica, later, ctx);
         }
         None
     }
 
     /// Returns whether the Lease has been released. A Lease that has had no holder since the start of the run does not
     /// count as released.
-    fn is_released(&self, lease: LeaseObject, since: Revision) -> bool {
-        lease.holder.is_none() && since != self.record.since
+    fn is_released(&self, lease: LeaseObject, lease_revision: Revision) -> bool {
+        lease.holder.is_none() && lease_revision != self.record.acquired_revision
     }
 
-    fn become_leader(&mut self, master: MasterId, ctx: &mut Ctx<'_>) -> Option<LeadershipChange> {
+    fn become_leader(&mut self, replica: MasterId, ctx: &mut Ctx<'_>) -> Option<LeadershipChange> {
         let now = ctx.now;
         let since = ctx.store.lease(self.component).1;
-        let candidate = &mut self.candidates[master];
-        candidate.alarm += 1;
+        let candidate = &mut self.candidates[replica];
+        candidate.timer_generation += 1;
         candidate.acquiring = false;
-        candidate.seen = None;
-        candidate.term = Some(RenewalSchedule { phase: now, from: now, before: now, stopped: None });
-        self.record = LeaseRecord { since, renewing: Some(master), renewed: now, releasing: false };
-        ctx.note(Fact::LeaseTaken { component: self.component, master });
-        ctx.notify(Notice::Leads(self.component, master, true));
+        candidate.last_observation = None;
+        candidate.renewal_schedule =
+            Some(RenewalSchedule { renewal_origin: now, resumed_at: now, last_before_outage: now, stopped_at: None });
+        self.record = LeaseRecord {
+            acquired_revision: since,
+            renewing_leader: Some(replica),
+            last_renew_time: now,
+            releasing: false,
+        };
+        ctx.note(Fact::LeaseTaken { component: self.component, master: replica });
+        ctx.notify(Notice::Leads(self.component, replica, true));
         self.schedule_standby_polls(ctx);
-        if !self.candidates[master].served {
-            self.stop_renewals(master, ctx);
+        if !self.candidates[replica].has_api_access {
+            self.stop_renewals(replica, ctx);
         }
-        Some(LeadershipChange::Leads(master))
+        Some(LeadershipChange::StartedLeading(replica))
     }
 
-    fn stop_process(&mut self, master: MasterId, ctx: &mut Ctx<'_>) -> Option<LeadershipChange> {
+    fn stop_process(&mut self, replica: MasterId, ctx: &mut Ctx<'_>) -> Option<LeadershipChange> {
         let retry = ctx.spec.control_plane.controllers.retry_period;
-        let candidate = &mut self.candidates[master];
+        let candidate = &mut self.candidates[replica];
         candidate.running = false;
         candidate.acquiring = false;
-        candidate.alarm += 1;
-        let term = candidate.term.take()?;
-        if self.record.renewing == Some(master) {
-            self.record.renewing = None;
-            self.record.renewed = term.last_renewal(ctx.now, retry);
+        candidate.timer_generation += 1;
+        let term = candidate.renewal_schedule.take()?;
+        if self.record.renewing_leader == Some(replica) {
+            self.record.renewing_leader = None;
+            self.record.last_renew_time = term.last_renewal(ctx.now, retry);
         }
-        ctx.note(Fact::LeaseLost { component: self.component, master });
-        ctx.notify(Notice::Leads(self.component, master, false));
+        ctx.note(Fact::LeaseLost { component: self.component, master: replica });
+        ctx.notify(Notice::Leads(self.component, replica, false));
         self.schedule_standby_polls(ctx);
-        Some(LeadershipChange::Yields(master))
+        Some(LeadershipChange::StoppedLeading(replica))
     }
 
     /// Marks the leader's renewals as failing and schedules its exit. The renew deadline starts at the first failed
     /// attempt, one retry period after the last renewal.
-    fn stop_renewals(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+    fn stop_renewals(&mut self, replica: MasterId, ctx: &mut Ctx<'_>) {
         let asked = &ctx.spec.control_plane.controllers;
         let (retry, deadline) = (asked.retry_period, asked.renew_deadline);
-        let candidate = &mut self.candidates[master];
-        let Some(term) = &mut candidate.term else { return };
-        if term.stopped.is_some() {
+        let candidate = &mut self.candidates[replica];
+        let Some(term) = &mut candidate.renewal_schedule else { return };
+        if term.stopped_at.is_some() {
             return;
         }
         let last = term.last_renewal(ctx.now, retry);
-        term.stopped = Some(last);
-        candidate.alarm += 1;
-        let expires = LeaseEvent::Expires { master, alarm: candidate.alarm };
+        term.stopped_at = Some(last);
+        candidate.timer_generation += 1;
+        let expires = LeaseEvent::Expires { master: replica, alarm: candidate.timer_generation };
         let deadline = candidate.local_to_real_duration(deadline);
         ctx.at(last + retry + deadline, event_for_component(self.component, expires));
-        if self.record.renewing == Some(master) {
-            self.record.renewing = None;
-            self.record.renewed = last;
+        if self.record.renewing_leader == Some(replica) {
+            self.record.renewing_leader = None;
+            self.record.last_renew_time = last;
             self.schedule_standby_polls(ctx);
         }
     }
 
     /// Resumes a leader's renewals after an API outage, if its next attempt is before the renew deadline and it still
     /// holds the Lease.
-    fn resume_renewals(&mut self, master: MasterId, term: RenewalSchedule, ctx: &mut Ctx<'_>) {
+    fn resume_renewals(&mut self, replica: MasterId, schedule: RenewalSchedule, ctx: &mut Ctx<'_>) {
         let asked = &ctx.spec.control_plane.controllers;
         let (retry, deadline) = (asked.retry_period, asked.renew_deadline);
-        let Some(last) = term.stopped else { return };
-        let next = ctx.now.max(last + retry).next_tick(term.phase, retry);
-        let deadline = self.candidates[master].local_to_real_duration(deadline);
-        let mine = self.record.since == ctx.store.lease(self.component).1;
+        let Some(last) = schedule.stopped_at else { return };
+        let next = ctx.now.max(last + retry).next_tick(schedule.renewal_origin, retry);
+        let deadline = self.candidates[replica].local_to_real_duration(deadline);
+        let mine = self.record.acquired_revision == ctx.store.lease(self.component).1;
         if !mine || next >= last + retry + deadline {
             return;
         }
-        let candidate = &mut self.candidates[master];
-        candidate.alarm += 1;
-        candidate.term = Some(RenewalSchedule { phase: term.phase, from: next, before: last, stopped: None });
-        self.record.renewing = Some(master);
+        let candidate = &mut self.candidates[replica];
+        candidate.timer_generation += 1;
+        candidate.renewal_schedule = Some(RenewalSchedule {
+            renewal_origin: schedule.renewal_origin,
+            resumed_at: next,
+            last_before_outage: last,
+            stopped_at: None,
+        });
+        self.record.renewing_leader = Some(replica);
         self.schedule_standby_polls(ctx);
     }
 
-    fn schedule_restart(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+    fn schedule_restart(&mut self, replica: MasterId, ctx: &mut Ctx<'_>) {
         let Some(restart) = ctx.spec.control_plane.controllers.restart else { return };
-        let name = self.random_stream_name(master);
-        let candidate = &mut self.candidates[master];
-        if candidate.exits > 0 && ctx.now.since(candidate.last_exit) > CRASH_BACKOFF_RESET {
-            candidate.exits = 0;
+        let name = self.random_stream_name(replica);
+        let candidate = &mut self.candidates[replica];
+        if candidate.consecutive_exits > 0 && ctx.now.since(candidate.last_exit) > CRASH_BACKOFF_RESET_AFTER {
+            candidate.consecutive_exits = 0;
         }
-        let backoff = crash_backoff(candidate.exits);
-        candidate.exits += 1;
+        let backoff = crash_backoff(candidate.consecutive_exits);
+        candidate.consecutive_exits += 1;
         candidate.last_exit = ctx.now;
         let wait = backoff + restart.sample(&mut ctx.draw(Purpose::ProcessStart, name, 0));
-        let returns = LeaseEvent::Returns { master, alarm: candidate.alarm };
+        let returns = LeaseEvent::Returns { master: replica, alarm: candidate.timer_generation };
         ctx.after(wait, event_for_component(self.component, returns));
     }
 
     fn schedule_standby_polls(&mut self, ctx: &mut Ctx<'_>) {
         for master in self.candidates.ids() {
             let candidate = &self.candidates[master];
-            if candidate.running && candidate.term.is_none() {
+            if candidate.running && candidate.renewal_schedule.is_none() {
                 self.schedule_poll(master, ctx.now, ctx);
             }
         }
@@ -466,77 +500,88 @@ impl Election {
 
     /// Schedules the first poll at or after `from` at which a standby could acquire the Lease. No poll is needed for a
     /// leader, for a candidate that is already acquiring the Lease, or while the leader keeps renewing.
-    fn schedule_poll(&mut self, master: MasterId, from: Time, ctx: &mut Ctx<'_>) {
-        let candidate = &mut self.candidates[master];
-        if candidate.term.is_some() || candidate.acquiring {
+    fn schedule_poll(&mut self, replica: MasterId, from: Time, ctx: &mut Ctx<'_>) {
+        let candidate = &mut self.candidates[replica];
+        if candidate.renewal_schedule.is_some() || candidate.acquiring {
             return;
         }
         if !candidate.running {
             // Keep the timer generation unchanged, so that a scheduled restart is not cancelled.
             return;
         }
-        candidate.alarm += 1;
-        if !candidate.served {
+        candidate.timer_generation += 1;
+        if !candidate.has_api_access {
             return;
         }
-        let from = from.max(candidate.served_since);
+        let from = from.max(candidate.api_access_since);
         let (lease, since) = ctx.store.lease(self.component);
-        let candidate = self.candidates[master];
-        let own = lease.holder == Some((master, candidate.incarnation));
-        let at = if self.eager || self.record.releasing || own || self.is_released(lease, since) {
+        let candidate = self.candidates[replica];
+        let own = lease.holder == Some((replica, candidate.incarnation));
+        let at = if self.schedules_every_poll || self.record.releasing || own || self.is_released(lease, since) {
             candidate.next_poll(from, ctx).at
-        } else if self.record.renewing.is_some() {
+        } else if self.record.renewing_leader.is_some() {
             return;
         } else {
-            let observed = self.current_observation(master, ctx).at;
+            let observed = self.current_observation(replica, ctx).observed_at;
             let duration = candidate.local_to_real_duration(ctx.spec.control_plane.controllers.lease_duration);
-            self.candidates[master].next_poll(from.max(observed + duration), ctx).at
+            self.candidates[replica].next_poll(from.max(observed + duration), ctx).at
         };
-        ctx.at(at, event_for_component(self.component, LeaseEvent::Poll { master, alarm: candidate.alarm }));
+        ctx.at(
+            at,
+            event_for_component(
+                self.component,
+                LeaseEvent::Poll { master: replica, alarm: candidate.timer_generation },
+            ),
+        );
     }
 
     /// Returns the Lease's current state and when this standby first saw it, or will see it if the API stays available.
-    fn current_observation(&mut self, master: MasterId, ctx: &Ctx<'_>) -> LeaseObservation {
+    fn current_observation(&mut self, replica: MasterId, ctx: &Ctx<'_>) -> LeaseObservation {
         let retry = ctx.spec.control_plane.controllers.retry_period;
-        let candidate = &self.candidates[master];
+        let candidate = &self.candidates[replica];
         let record = ctx.store.lease(self.component).1;
-        let renewal = match self.record.renewing {
-            Some(leader) if record == self.record.since => {
-                let term = self.candidates[leader].term;
-                term.map_or(self.record.renewed, |term| term.last_renewal(ctx.now, retry))
+        let renewal = match self.record.renewing_leader {
+            Some(leader) if record == self.record.acquired_revision => {
+                let term = self.candidates[leader].renewal_schedule;
+                term.map_or(self.record.last_renew_time, |term| term.last_renewal(ctx.now, retry))
             }
             // The Lease was written by a process whose acquisition this election has not handled yet.
-            Some(_) | None if record != self.record.since => ctx.now,
-            Some(_) | None => self.record.renewed,
+            Some(_) | None if record != self.record.acquired_revision => ctx.now,
+            Some(_) | None => self.record.last_renew_time,
         };
-        match candidate.seen {
-            Some(seen) if seen.record == record && (seen.renewal >= renewal || record != self.record.since) => seen,
+        match candidate.last_observation {
+            Some(seen)
+                if seen.revision == record
+                    && (seen.renew_time >= renewal || record != self.record.acquired_revision) =>
+            {
+                seen
+            }
             Some(_) | None => {
-                let found = candidate.next_poll(renewal.max(candidate.served_since), ctx);
-                self.candidates[master].polled = Some(found);
-                LeaseObservation { record, renewal, at: found.at }
+                let found = candidate.next_poll(renewal.max(candidate.api_access_since), ctx);
+                self.candidates[replica].cached_poll = Some(found);
+                LeaseObservation { revision: record, renew_time: renewal, observed_at: found.at }
             }
         }
     }
 
     /// Records the Lease state that a running standby with API access has observed by now.
-    fn record_observation(&mut self, master: MasterId, ctx: &Ctx<'_>) {
-        let candidate = &self.candidates[master];
-        if candidate.running && candidate.served && candidate.term.is_none() {
-            let seen = self.current_observation(master, ctx);
-            if seen.at <= ctx.now {
-                self.candidates[master].seen = Some(seen);
+    fn record_observation(&mut self, replica: MasterId, ctx: &Ctx<'_>) {
+        let candidate = &self.candidates[replica];
+        if candidate.running && candidate.has_api_access && candidate.renewal_schedule.is_none() {
+            let seen = self.current_observation(replica, ctx);
+            if seen.observed_at <= ctx.now {
+                self.candidates[replica].last_observation = Some(seen);
             }
         }
     }
 }
 
-impl Candidate {
+impl LeaseCandidate {
     /// Returns this candidate's first poll of the Lease at or after `from`.
     fn next_poll(&self, from: Time, ctx: &Ctx<'_>) -> PollCursor {
-        PollSchedule { name: self.name.part(u64::from(self.incarnation)), first: self.started }.next_poll(
+        PollSchedule { jitter_key: self.name.part(u64::from(self.incarnation)), first_poll: self.started }.next_poll(
             from,
-            self.polled,
+            self.cached_poll,
             ctx,
         )
     }
@@ -547,7 +592,7 @@ impl Candidate {
 fn crash_backoff(previous_exits: u32) -> Span {
     match previous_exits {
         0 => Span::ZERO,
-        n => (CRASH_BACKOFF * (1 << (n - 1).min(5))).min(CRASH_BACKOFF_MAX),
+        n => (CRASH_BACKOFF_INITIAL * (1 << (n - 1).min(5))).min(CRASH_BACKOFF_MAX),
     }
 }
 
@@ -559,27 +604,30 @@ fn event_for_component(component: Component, event: LeaseEvent) -> Event {
 }
 
 /// Bit offset of the request kind in a reply token. The lower bits hold the process incarnation and the object index.
-const KIND_SHIFT: u32 = 28;
-const INCARNATION_SHIFT: u32 = 23;
-const INCARNATION_MASK: u32 = 31;
+const TOKEN_KIND_SHIFT: u32 = 28;
+const TOKEN_INCARNATION_SHIFT: u32 = 23;
+const TOKEN_INCARNATION_MASK: u32 = 31;
 
 /// Packs the reply token that matches an API response to a write by a leader-elected process. It holds `kind` (below
 /// 16; 0 is the election's own Lease write), the incarnation modulo 32, and an object index below 8 million.
 pub(crate) fn pack_reply_token(kind: u32, incarnation: u32, index: usize) -> u32 {
-    debug_assert!(index < 1 << INCARNATION_SHIFT, "too many Lease objects: the index does not fit in its bit field");
-    kind << KIND_SHIFT | (incarnation & INCARNATION_MASK) << INCARNATION_SHIFT | index as u32
+    debug_assert!(
+        index < 1 << TOKEN_INCARNATION_SHIFT,
+        "too many Lease objects: the index does not fit in its bit field"
+    );
+    kind << TOKEN_KIND_SHIFT | (incarnation & TOKEN_INCARNATION_MASK) << TOKEN_INCARNATION_SHIFT | index as u32
 }
 
 /// Unpacks a reply token into the request kind, whether the request came from `incarnation`, and the object index.
 pub(crate) fn unpack_reply_token(token: u32, incarnation: u32) -> (u32, bool, usize) {
-    let same = token >> INCARNATION_SHIFT & INCARNATION_MASK == incarnation & INCARNATION_MASK;
-    (token >> KIND_SHIFT, same, (token & ((1 << INCARNATION_SHIFT) - 1)) as usize)
+    let same = token >> TOKEN_INCARNATION_SHIFT & TOKEN_INCARNATION_MASK == incarnation & TOKEN_INCARNATION_MASK;
+    (token >> TOKEN_KIND_SHIFT, same, (token & ((1 << TOKEN_INCARNATION_SHIFT) - 1)) as usize)
 }
 
-fn lease_reply_to(component: Component, master: MasterId, incarnation: u32) -> ReplyTo {
+fn lease_reply_to(component: Component, replica: MasterId, incarnation: u32) -> ReplyTo {
     let token = pack_reply_token(0, incarnation, 0);
     match component {
-        Component::ControllerManager => ReplyTo::Controllers { master, token },
-        Component::Scheduler => ReplyTo::Scheduler { master, token },
+        Component::ControllerManager => ReplyTo::Controllers { master: replica, token },
+        Component::Scheduler => ReplyTo::Scheduler { master: replica, token },
     }
 }

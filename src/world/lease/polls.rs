@@ -7,30 +7,30 @@ use crate::world::purpose::Purpose;
 
 /// The poll sequence restarts from a keyed random offset at every multiple of this interval, so finding a poll replays
 /// at most one interval. The value is our choice: a longer interval replays more polls.
-const RESEED_INTERVAL: Span = Span::mins(10);
+const POLL_JITTER_RESEED_INTERVAL: Span = Span::mins(10);
 
 /// Maximum jitter added to the poll interval, in tenths of the retry period (`JitterFactor` 1.2). Source: client-go
 /// `tools/leaderelection/leaderelection.go`.
-const JITTER_TENTHS: u64 = 12;
+const MAX_POLL_JITTER_TENTHS: u64 = 12;
 
 /// The Lease polling schedule of one process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct PollSchedule {
     /// The stable name that keys the process's random jitter. It differs for each restart.
-    pub(super) name: Name,
+    pub(super) jitter_key: Name,
     /// The time of the first poll, or `None` if the process started before the run.
-    pub(super) first: Option<Time>,
+    pub(super) first_poll: Option<Time>,
 }
 
 /// A computed poll time, with the state needed to continue the search for later polls from there.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PollCursor {
     pub(super) at: Time,
-    of: PollSchedule,
+    schedule: PollSchedule,
     /// The start time of the search. `at` is the first poll at or after this time.
-    from: Time,
+    search_start: Time,
     /// The random stream for the intervals between the following polls.
-    gaps: Draw,
+    interval_stream: Draw,
 }
 
 impl PollSchedule {
@@ -38,16 +38,18 @@ impl PollSchedule {
     /// possible.
     pub(super) fn next_poll(self, from: Time, earlier: Option<PollCursor>, ctx: &Ctx<'_>) -> PollCursor {
         let retry = ctx.spec.control_plane.controllers.retry_period;
-        let jitter = retry * JITTER_TENTHS / 10;
-        let from = self.first.map_or(from, |first| from.max(first));
-        let mut mark = from.nanos() / RESEED_INTERVAL.as_nanos();
+        let jitter = retry * MAX_POLL_JITTER_TENTHS / 10;
+        let from = self.first_poll.map_or(from, |first| from.max(first));
+        let mut mark = from.nanos() / POLL_JITTER_RESEED_INTERVAL.as_nanos();
         loop {
-            let begin = Time::ZERO + RESEED_INTERVAL * mark;
-            let end = begin + RESEED_INTERVAL;
-            let known =
-                earlier.filter(|found| found.of == self && found.from <= from && (begin..end).contains(&found.at));
-            let mut draw = known.map_or_else(|| ctx.draw(Purpose::LeasePoll, self.name, mark), |found| found.gaps);
-            let mut poll = match (known, self.first) {
+            let begin = Time::ZERO + POLL_JITTER_RESEED_INTERVAL * mark;
+            let end = begin + POLL_JITTER_RESEED_INTERVAL;
+            let known = earlier.filter(|found| {
+                found.schedule == self && found.search_start <= from && (begin..end).contains(&found.at)
+            });
+            let mut draw = known
+                .map_or_else(|| ctx.draw(Purpose::LeasePoll, self.jitter_key, mark), |found| found.interval_stream);
+            let mut poll = match (known, self.first_poll) {
                 (Some(found), _) => found.at,
                 (None, Some(first)) if first >= begin => first,
                 (None, Some(_) | None) => begin + sample_time_to_next_poll(retry, jitter, &mut draw),
@@ -56,7 +58,7 @@ impl PollSchedule {
                 poll += (retry + draw.span_below(jitter)).max(Span::nanos(1));
             }
             if poll < end {
-                return PollCursor { at: poll, of: self, from, gaps: draw };
+                return PollCursor { at: poll, schedule: self, search_start: from, interval_stream: draw };
             }
             mark += 1;
         }

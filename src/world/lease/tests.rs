@@ -15,7 +15,7 @@ impl Harness {
         let mut fake = FakeCluster::new(spec, seed);
         let clients = (0..masters).map(|_| fake.watches.add(Revision(1))).collect();
         let mut election = Election::new(component, clients);
-        election.eager = eager;
+        election.schedules_every_poll = eager;
         let leader = MasterId(masters - 1);
         let known = fake.store.lease(component).1;
         let opening = Change::Lease { component, holder: Some((leader, 0)), known };
@@ -27,18 +27,18 @@ impl Harness {
         let mut ids = self.election.candidates.ids();
         ids.find(|master| self.election.is_leader(*master)).expect("one leads")
     }
-    fn set_api_access(&mut self, master: MasterId, has_access: bool) {
-        self.election.set_api_access(master, has_access, &mut self.fake.ctx());
+    fn set_api_access(&mut self, replica: MasterId, has_access: bool) {
+        self.election.set_api_access(replica, has_access, &mut self.fake.ctx());
     }
-    fn signal(&mut self, master: MasterId, signal: Signal) {
-        self.election.signal_candidate(master, signal, &mut self.fake.ctx());
+    fn signal(&mut self, replica: MasterId, signal: Signal) {
+        self.election.signal_candidate(replica, signal, &mut self.fake.ctx());
         self.answer_requests();
     }
     /// Processes events until a candidate becomes leader, and returns it and the time. Returns `None` if none does by
     /// `end`.
     fn run_until_elected(&mut self, end: Time) -> Option<(MasterId, Time)> {
-        while self.fake.out.queue.next_time().is_some_and(|at| at <= end) {
-            let popped = self.fake.out.queue.pop().expect("one is pending");
+        while self.fake.effects.queue.next_time().is_some_and(|at| at <= end) {
+            let popped = self.fake.effects.queue.pop().expect("one is pending");
             self.fake.now = popped.at;
             let (Event::Controllers(ControllersEvent::Lease(event)) | Event::Scheduler(SchedulerEvent::Lease(event))) =
                 popped.event
@@ -47,7 +47,7 @@ impl Harness {
             };
             let turn = self.election.handle_event(event, &mut self.fake.ctx());
             let turn = self.answer_requests().or(turn);
-            if let Some(LeadershipChange::Leads(master)) = turn {
+            if let Some(LeadershipChange::StartedLeading(master)) = turn {
                 return Some((master, popped.at));
             }
         }
@@ -56,7 +56,7 @@ impl Harness {
     }
     fn answer_requests(&mut self) -> Option<LeadershipChange> {
         let mut turn = None;
-        for request in std::mem::take(&mut self.fake.out.requests) {
+        for request in std::mem::take(&mut self.fake.effects.requests) {
             let result = self.fake.store.apply(&request.change, self.fake.now).map(|_| ());
             if let Reply::Always(ReplyTo::Controllers { master, .. } | ReplyTo::Scheduler { master, .. }) =
                 request.reply
@@ -71,7 +71,7 @@ impl Harness {
 const FAULT_TIME: Time = Time::from_nanos(1_000_000_000_000);
 const V1_20: Version = Version::new(1, 20, 2);
 const V1_22: Version = Version::new(1, 22, 0);
-const SEEDS: u64 = 4000;
+const SEED_COUNT: u64 = 4000;
 
 /// Returns the sorted failover times, in seconds, from signalling the leader until a standby takes over, for `runs`
 /// seeds.
@@ -97,31 +97,31 @@ fn failover_times(
     all
 }
 
-fn assert_mean_and_quantiles(samples: &[f64], want: [f64; 4]) {
+fn assert_mean_and_quantiles(samples: &[f64], expected: [f64; 4]) {
     let quantile = |p: usize| samples[samples.len() * p / 100];
     let mean = samples.iter().sum::<f64>() / samples.len() as f64;
     let got = [mean, quantile(50), quantile(90), quantile(99)];
-    for (got, want) in got.iter().zip(want) {
+    for (got, expected) in got.iter().zip(expected) {
         // The tolerance allows for the expected values being rounded to 0.1 s.
-        assert!((got - want).abs() <= 0.05 * want + 0.05, "{got:.2} against {want}");
+        assert!((got - expected).abs() <= 0.05 * expected + 0.05, "{got:.2} against {expected}");
     }
 }
 
 /// The expected mean, median, p90 and p99 come from a Monte Carlo simulation of client-go `leaderelection.go`.
 #[test]
 fn failover_times_after_a_leader_crash_match_client_go() {
-    let one = failover_times(Component::ControllerManager, 1, V1_20, false, Signal::Kill, SEEDS);
+    let one = failover_times(Component::ControllerManager, 1, V1_20, false, Signal::Kill, SEED_COUNT);
     assert_mean_and_quantiles(&one, [17.4, 17.3, 19.5, 21.1]);
     assert!(one[0] >= 13.0 && one[one.len() - 1] <= 23.8, "{} to {}", one[0], one[one.len() - 1]);
-    let two = failover_times(Component::ControllerManager, 2, V1_20, false, Signal::Kill, SEEDS);
+    let two = failover_times(Component::ControllerManager, 2, V1_20, false, Signal::Kill, SEED_COUNT);
     assert_mean_and_quantiles(&two, [16.5, 16.5, 18.2, 19.6]);
 }
 
 #[test]
 fn a_released_lease_is_taken_at_the_next_poll() {
-    let one = failover_times(Component::Scheduler, 1, V1_22, false, Signal::Term, SEEDS);
+    let one = failover_times(Component::Scheduler, 1, V1_22, false, Signal::Term, SEED_COUNT);
     assert_mean_and_quantiles(&one, [1.7, 1.6, 3.2, 4.0]);
-    let two = failover_times(Component::Scheduler, 2, V1_22, false, Signal::Term, SEEDS);
+    let two = failover_times(Component::Scheduler, 2, V1_22, false, Signal::Term, SEED_COUNT);
     assert_mean_and_quantiles(&two, [1.1, 0.9, 2.2, 3.2]);
 }
 
@@ -138,7 +138,7 @@ fn only_the_scheduler_from_1_22_releases_its_lease_on_sigterm() {
 /// three control-plane nodes.
 #[test]
 fn measured_failovers_lie_inside_the_simulated_range() {
-    let two = failover_times(Component::ControllerManager, 2, V1_20, false, Signal::Kill, SEEDS);
+    let two = failover_times(Component::ControllerManager, 2, V1_20, false, Signal::Kill, SEED_COUNT);
     for measured in [15.383, 17.437, 15.488, 17.408, 14.504] {
         assert!(two[0] < measured && measured < two[two.len() - 1], "{measured}");
     }
@@ -182,7 +182,7 @@ fn simulating_every_poll_gives_the_same_failover_after_standby_outages() {
 #[test]
 fn no_event_is_scheduled_while_the_leader_renews() {
     let mut play = Harness::new(Component::ControllerManager, 3, V1_20, false, 7);
-    assert!(play.fake.out.queue.is_empty());
+    assert!(play.fake.effects.queue.is_empty());
     play.run_until_elected(FAULT_TIME);
     play.set_api_access(MasterId(2), false);
     play.fake.now = FAULT_TIME + Span::secs(5);
@@ -192,7 +192,7 @@ fn no_event_is_scheduled_while_the_leader_renews() {
         None,
         "an outage shorter than the deadline changes nothing"
     );
-    assert!(play.fake.out.queue.is_empty());
+    assert!(play.fake.effects.queue.is_empty());
 }
 
 /// `leaderelection.go`, renew: the renew deadline starts at the first failed attempt, one retry period after the last
@@ -236,7 +236,7 @@ fn after_an_api_outage_a_standby_takes_over_at_once_or_one_lease_duration_later(
 
 /// The holder identity is the host name plus a new UUID, so a restarted leader must wait for its old Lease to expire.
 #[test]
-fn a_restarted_leader_waits_out_its_own_lease() {
+fn a_restarted_leader_waits_for_its_own_old_lease_to_expire() {
     let mut play = Harness::new(Component::ControllerManager, 1, V1_20, false, 3);
     play.run_until_elected(FAULT_TIME);
     play.signal(MasterId(0), Signal::Kill);

@@ -71,7 +71,7 @@ pub enum Command {
     },
     /// Shell: signals a control-plane process, which then stays down.
     StopMasterProcess {
-        /// The control-plane node.
+        /// The control-plane node that runs the process.
         master: MasterId,
         /// The process to stop.
         process: MasterProcess,
@@ -80,7 +80,7 @@ pub enum Command {
     },
     /// Shell: starts a control-plane process at the installed version.
     StartMasterProcess {
-        /// The control-plane node.
+        /// The control-plane node on which the process starts.
         master: MasterId,
         /// The process to start.
         process: MasterProcess,
@@ -111,7 +111,7 @@ pub enum Command {
     Reboot(NodeId),
     /// Shell: replaces a static pod's manifest. The kubelet stops the old pod and starts the new one.
     SwapStaticPod {
-        /// The control-plane node.
+        /// The control-plane node that runs the static pod.
         master: MasterId,
         /// The process whose manifest is replaced.
         process: MasterProcess,
@@ -120,14 +120,14 @@ pub enum Command {
     },
     /// Cloud: launches an additional instance in a node pool, from the pool's current template.
     Grow {
-        /// The node pool.
+        /// The node pool that gets the new instance.
         pool: PoolId,
         /// Position of the new instance in the pool. No running instance may occupy it.
         slot: u32,
     },
     /// Cloud: cancels a `Grow` that has not been fulfilled yet, restoring the pool's previous size.
     Forgo {
-        /// The node pool.
+        /// The node pool whose pending launch is cancelled.
         pool: PoolId,
         /// The position that the cancelled `Grow` requested.
         slot: u32,
@@ -177,7 +177,8 @@ pub enum Command {
         /// Version of the kubelet from its next start.
         version: Version,
     },
-    /// Injects the fault that a runbook's `fault` command stands for. Has no effect on any other fault.
+    /// Injects the fault that a `fault` command in a runbook (a custom upgrade procedure) refers to. Has no effect on
+    /// any other fault.
     InjectFault(FaultId),
 }
 

@@ -70,7 +70,7 @@ pub enum Disturbance {
     Traffic(TrafficDisturbance),
     /// Signals a control-plane process, which stays down until `StartProcess`.
     StopProcess {
-        /// The control-plane node.
+        /// The control-plane node that runs the process.
         master: MasterId,
         /// The process to stop.
         process: MasterProcess,
@@ -79,7 +79,7 @@ pub enum Disturbance {
     },
     /// Restarts a control-plane process after `StopProcess`.
     StartProcess {
-        /// The control-plane node.
+        /// The control-plane node on which the process starts.
         master: MasterId,
         /// The process to start.
         process: MasterProcess,
@@ -131,7 +131,7 @@ pub enum Disturbance {
     },
     /// Takes the network links of all nodes in a zone down, or restores them.
     ZoneLinked {
-        /// The zone.
+        /// The zone whose network links are affected.
         zone: ZoneId,
         /// Whether the links are up.
         linked: bool,
@@ -145,7 +145,7 @@ pub enum Disturbance {
     },
     /// Makes a control-plane node's clock run fast or slow.
     ClockPace {
-        /// The control-plane node.
+        /// The control-plane node whose clock is affected.
         master: MasterId,
         /// Clock rate as a percentage of the true rate. 100 repairs the fault.
         pace: u32,

@@ -25,7 +25,7 @@ use crate::world::tables::watch::Watches;
 pub struct Ctx<'a> {
     /// Simulated time of the current event.
     pub now: Time,
-    /// The resolved scenario.
+    /// The scenario, with defaults filled in and values validated.
     pub spec: &'a Spec,
     /// The seeded source of random samples.
     pub draws: &'a Draws,

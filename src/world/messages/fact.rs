@@ -60,7 +60,8 @@ impl Loss {
         }
     }
 
-    /// What happened to a request lost this way. At most 33 characters, to fit the table of losses.
+    /// Describes what happened to a request with this loss cause. At most 33 characters, to fit the report's table of
+    /// losses.
     pub(crate) const fn description(self) -> &'static str {
         match self {
             Loss::Refused => "pod was not listening on its port",
@@ -102,7 +103,7 @@ impl Refusal {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum StepPhase {
-    /// Marked for a later upgrade.
+    /// The node is marked for a later upgrade.
     Premarked,
     /// Waiting for surge capacity.
     SurgeWait,
@@ -112,7 +113,7 @@ pub enum StepPhase {
     Draining,
     /// The node is being removed from its load balancers, or waits before it is shut down.
     Detaching,
-    /// Being replaced, or upgraded in place.
+    /// The node is being replaced, or upgraded in place.
     Transition,
     /// The new instance is booting.
     Booting,

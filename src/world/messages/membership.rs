@@ -14,7 +14,7 @@ pub enum Membership {
 }
 
 impl Membership {
-    /// Describes the change to this status, for reports.
+    /// Describes the transition to this membership status, for reports.
     pub const fn name(self) -> &'static str {
         match self {
             Membership::Voter => "became a voting member",
@@ -60,7 +60,7 @@ impl MemberChange {
 /// Why etcd rejects a membership change. The messages are etcd's own (`api/v3rpc/rpctypes/error.go`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MemberRefusal {
-    /// No member serves requests.
+    /// The etcd cluster has no leader, so no member serves requests.
     #[error("etcdserver: no leader")]
     NoLeader,
     /// Too few members have started to form a quorum after the change.
@@ -69,7 +69,7 @@ pub enum MemberRefusal {
     /// Too few members are connected, or a member has not been connected for long enough.
     #[error("etcdserver: unhealthy cluster")]
     Unhealthy,
-    /// There is a learner already.
+    /// The etcd cluster already has a learner.
     #[error("etcdserver: too many learner members in cluster")]
     TooManyLearners,
     /// The learner has not caught up with the leader.
@@ -84,7 +84,7 @@ pub enum MemberRefusal {
     /// The member already exists, or the etcd cluster has its maximum number of members.
     #[error("etcdserver: member already exists")]
     Exists,
-    /// Another change is not committed yet.
+    /// Another membership change is not committed yet.
     #[error("etcdserver: another change is pending")]
     Pending,
 }

@@ -112,13 +112,13 @@ impl Goal {
 /// The cluster state that a polling tool or controller is waiting to see change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sight {
-    /// Whether this Pod object has been removed.
+    /// The tool or controller is waiting for this Pod object to be removed.
     End(PodId),
-    /// Instances and Node objects.
+    /// The tool or controller is waiting for a change to instances or Node objects.
     Machines,
-    /// Anything that the Kubernetes API or the cloud API reports.
+    /// The tool or controller is waiting for a change to anything that the Kubernetes API or the cloud API reports.
     Anything,
-    /// The control plane's static pods, including etcd members.
+    /// The tool or controller is waiting for a change to the control plane's static pods, including etcd members.
     ControlPlane,
 }
 
@@ -150,7 +150,7 @@ impl Changes {
     pub fn is_something(&self) -> bool {
         self.any || self.control_plane
     }
-    /// Whether a tool or controller that polls the cluster state `sight` could see a change.
+    /// Whether these changes affect the part of the cluster state (`sight`) that a tool or controller polls.
     pub fn concern(&self, sight: Sight) -> bool {
         self.api
             || match sight {
@@ -170,7 +170,7 @@ pub struct Reported<'a> {
     /// Whether the tool that reads this view can reach the API. On an error, it must not rely on any API data in this
     /// view.
     pub api: Result<(), ApiError>,
-    /// The resolved scenario.
+    /// The scenario, with defaults filled in and values validated.
     pub spec: &'a Spec,
     /// The target versions of the upgrade.
     pub goal: Goal,
@@ -178,25 +178,25 @@ pub struct Reported<'a> {
     pub flattered: bool,
     /// etcd's members.
     pub members: MemberList,
-    /// Changes whenever instances, Node objects or static pods change. `None` if no such counter is available.
+    /// A counter that changes whenever instances, Node objects or static pods change. `None` if it is not available.
     pub mark: Option<u64>,
-    /// Changes whenever a node group gains or loses an instance. `None` if no such counter is available.
+    /// A counter that changes whenever a node group gains or loses an instance. `None` if it is not available.
     pub fleet: Option<u64>,
     pub(crate) store: &'a Store,
     pub(crate) instances: &'a crate::base::IdVec<NodeId, Instance>,
-    pub(crate) census: &'a InstanceIndex,
+    pub(crate) instance_index: &'a InstanceIndex,
     /// The static pods of each control-plane node, in the order of [`MasterProcess`].
     pub(crate) static_pods: &'a [[StaticPod; 4]],
-    pub(crate) refused: &'a [RefusedLaunch],
+    pub(crate) refused_launches: &'a [RefusedLaunch],
     /// Each node pool's desired size minus its size in the scenario.
-    pub(crate) grown: &'a crate::base::IdVec<PoolId, i32>,
+    pub(crate) pool_size_deltas: &'a crate::base::IdVec<PoolId, i32>,
     /// Running instances that zone rebalancing has taken out of their node groups.
-    pub(crate) rebalanced: &'a [NodeId],
+    pub(crate) rebalanced_out: &'a [NodeId],
     /// Whether the upgrade tool must leave the control plane to its cloud provider.
     pub(crate) workers_only: bool,
     /// Bitmask of the API load balancer's targets, indexed by `MasterId`.
-    pub(crate) balanced: u64,
-    pub(crate) draws: &'a Draws,
+    pub(crate) api_lb_target_mask: u64,
+    pub(crate) random_source: &'a Draws,
     /// The source of workload metrics. `None` if traffic is not simulated.
     pub(crate) traffic: Option<&'a Traffic>,
 }
@@ -216,16 +216,16 @@ impl<'a> Reported<'a> {
     }
     /// Failed instance launches that their node groups will retry.
     pub fn refused(&self) -> &'a [RefusedLaunch] {
-        self.refused
+        self.refused_launches
     }
     /// A node pool's current desired size in the cloud API. Other tools, such as an autoscaler, may have resized the
     /// pool.
     pub fn size(&self, pool: PoolId) -> u32 {
-        self.spec.pools[pool].count.saturating_add_signed(self.grown[pool])
+        self.spec.pools[pool].count.saturating_add_signed(self.pool_size_deltas[pool])
     }
     /// Whether a control-plane node is a target of the API load balancer, including while it is being deregistered.
     pub fn is_balanced(&self, master: MasterId) -> bool {
-        self.balanced & 1_u64.checked_shl(master.0).unwrap_or(0) != 0
+        self.api_lb_target_mask & 1_u64.checked_shl(master.0).unwrap_or(0) != 0
     }
     /// The instances that a node pool would terminate, in order, if it scaled in by `count`.
     pub fn scale_in(&self, pool: PoolId, count: usize) -> Vec<NodeId> {
@@ -247,7 +247,7 @@ impl<'a> Reported<'a> {
     /// Whether the pod belongs to a DaemonSet, so that drains leave it alone.
     pub fn is_of_daemon_set(&self, pod: PodId) -> bool {
         let app = self.store.pods().app(pod);
-        self.spec.apps[app].is_daemon() && !self.store.is_evicted_by_drains(app)
+        self.spec.apps[app].is_daemon() && !self.store.drains_evict_daemon_set(app)
     }
     /// The desired number of pods of a workload.
     pub fn pods_wanted(&self, app: AppId) -> u32 {
@@ -261,12 +261,12 @@ impl<'a> Reported<'a> {
             return self.store.deployments().now(app).replicas;
         }
         let suits = |(node, machine): &(NodeId, &Instance)| {
-            self.node(*node).is_some() && self.store.node_allows(self.spec, app, *node, machine.pool)
+            self.node(*node).is_some() && self.store.node_allows_workload(self.spec, app, *node, machine.pool)
         };
         self.instances().filter(suits).count() as u32
     }
     /// Returns a position in the node's group at which a new node launches in the zone that `node` was meant for.
-    pub(crate) fn group_position_in_zone_of(&self, node: NodeId) -> u32 {
+    pub(crate) fn group_slot_in_same_zone(&self, node: NodeId) -> u32 {
         let (instance, layout) = (self.instance(node), self.store.layout());
         let is_listed = layout.initial_node_at(instance.pool, 0).is_some();
         let turn = || layout.launch_zones(self.spec, instance.pool).position(|zone| zone == instance.zone);
@@ -302,7 +302,7 @@ impl<'a> Reported<'a> {
     /// Returns the random stream for a decision of an upgrade tool or controller, such as the time of its first poll,
     /// the next node to upgrade or the duration of a command.
     pub fn draw(&self, purpose: Purpose, name: Name, ordinal: u64) -> Draw {
-        self.draws.at(purpose as u16, name, ordinal)
+        self.random_source.at(purpose as u16, name, ordinal)
     }
     /// The current request metrics of a ReplicaSet's pods, or `None` if they receive no requests.
     pub fn served_by(&self, app: AppId, set: SetId) -> Option<Served> {

@@ -95,7 +95,7 @@ pub struct BudgetSpec {
 
 impl BudgetSpec {
     /// How many of `replicas` Ready pods may be evicted. Percentages round up.
-    pub(crate) fn disruptions_allowed(&self, replicas: u32) -> u32 {
+    pub(crate) fn disruptions_allowed_when_all_ready(&self, replicas: u32) -> u32 {
         match self.rule {
             BudgetRule::MinAvailable(least) => replicas.saturating_sub(least.of_rounding_up(replicas)),
             BudgetRule::MaxUnavailable(most) => most.of_rounding_up(replicas),
@@ -192,10 +192,10 @@ pub enum WorkloadKind {
 /// Which controller, if any, replaces a deleted pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Keeper {
-    /// The workload's Deployment, StatefulSet or DaemonSet controller.
+    /// The workload's Deployment, StatefulSet or DaemonSet controller replaces a deleted pod.
     Controller,
-    /// The Job controller, after a delay. The Job's pods never finish during a run, and a replacement starts from
-    /// scratch.
+    /// The Job controller replaces the pod after a delay. Job pods never finish during a run, and a replacement starts
+    /// from scratch.
     Job,
     /// Bare pods, which are not replaced.
     Nobody,
@@ -424,7 +424,7 @@ impl AppSpec {
             None => open || self.kind == WorkloadKind::DaemonSet { everywhere: true },
         }
     }
-    /// Whether it is a DaemonSet.
+    /// Whether the workload is a DaemonSet.
     pub const fn is_daemon(&self) -> bool {
         matches!(self.kind, WorkloadKind::DaemonSet { .. })
     }

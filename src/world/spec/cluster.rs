@@ -47,7 +47,7 @@ impl ControlPlaneSpec {
     /// The etcd version installed on a control-plane node of this Kubernetes version.
     pub fn etcd_of(&self, version: Version) -> Version {
         let mut planned = self.hops.iter().copied().chain([(self.to, self.etcd.to)]);
-        // A runbook may install another patch release than the planned one.
+        // A custom upgrade procedure (runbook) may install a patch release other than the planned one.
         let same_minor =
             planned.clone().find(|(known, _)| known.minor == version.minor && version.minor != self.from.minor);
         planned.find(|(known, _)| *known == version).or(same_minor).map_or(self.etcd.from, |(_, etcd)| etcd)
@@ -122,7 +122,7 @@ pub enum Balance {
     Random,
     /// The healthy targets in round-robin order.
     RoundRobin,
-    /// The one control-plane node that holds the API's virtual IP.
+    /// Active-passive: connections go to the one control-plane node that holds the API's virtual IP.
     Held {
         /// Whether the first healthy control-plane node takes the virtual IP back. Otherwise the current holder keeps
         /// it.
@@ -174,7 +174,7 @@ pub enum Eviction {
     Taints,
 }
 
-/// `kube-controller-manager` flags. `None` = the version's default.
+/// `kube-controller-manager` flags. A field that is `None` uses the version's default.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ControllersSpec {
     /// `--node-monitor-grace-period`.

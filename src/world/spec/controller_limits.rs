@@ -16,7 +16,8 @@ pub(crate) struct ControllerLimits {
 }
 
 impl Default for ControllerLimits {
-    /// Source, the same in 1.25 and 1.36: kubernetes `pkg/controller/*/config/v1alpha1/defaults.go`.
+    /// Returns kube-controller-manager's defaults, which are the same in 1.25 and 1.36. Source: kubernetes
+    /// `pkg/controller/*/config/v1alpha1/defaults.go`.
     fn default() -> ControllerLimits {
         ControllerLimits {
             qps: 20,

@@ -1,8 +1,8 @@
 //! Individual nodes, scheduling constraints and the initial state of a cluster.
 //!
-//! These belong with [`Spec`], but that struct is public field by field and cannot grow. The default layout describes a
-//! healthy cluster whose nodes differ only by node pool and zone. Labels, selectors and taints are compiled away when
-//! the scenario is read, so the simulation compares no strings.
+//! These are separate from [`Spec`] because adding a field to that public struct would break the API. The default
+//! layout describes a healthy cluster whose nodes differ only by node pool and zone. Labels, selectors and taints are
+//! resolved when the scenario is read, so the simulation compares no strings.
 
 use super::{AppSpec, ControllerLimits, MASTER_MAX_PODS, NetworkSpec, PodRules, Spec, WorkloadKind};
 use crate::base::{Id, Span, Version};
@@ -35,7 +35,7 @@ pub(crate) struct NodeGroupLayout {
     /// The group's zones, each with the capacity, labels and taints of a new node in that zone.
     pub(crate) zones: Vec<(ZoneId, NodeProfile)>,
     /// Whether the group has no Node objects in the real cluster, so that the scheduler must ignore it.
-    pub(crate) hidden: bool,
+    pub(crate) hidden_from_scheduler: bool,
 }
 
 /// A node as it is before the upgrade.
@@ -51,14 +51,14 @@ pub(crate) struct InitialNode {
     pub(crate) profile: NodeProfile,
 }
 
-/// A node's capacity, labels and taints, compiled against the workloads' constraints.
+/// A node's capacity and topology domains, and whether its labels and taints allow each class of workloads.
 #[derive(Clone, Debug)]
 pub(crate) struct NodeProfile {
     pub(crate) capacity: Capacity,
     /// The node's topology domain for each [`TopologyKey::Label`](super::TopologyKey::Label), if it has that label.
-    pub(crate) domains: Vec<Option<u32>>,
-    /// Whether each class of workloads may run on the node, indexed by [`WorkloadLayout::class`].
-    pub(crate) access: Vec<NodeEligibility>,
+    pub(crate) topology_domains: Vec<Option<u32>>,
+    /// Whether each class of workloads may run on the node, indexed by [`WorkloadLayout::eligibility_class`].
+    pub(crate) eligibility_by_class: Vec<NodeEligibility>,
 }
 
 /// A node's allocatable resources.
@@ -94,7 +94,7 @@ pub(crate) struct NodeLocation {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct WorkloadLayout {
     /// Workloads with the same node selector and tolerations share a class.
-    pub(crate) class: usize,
+    pub(crate) eligibility_class: usize,
     /// The pods tolerate `node.kubernetes.io/unschedulable`, so they can be scheduled on a cordoned node.
     pub(crate) tolerates_cordon: bool,
     /// The pods tolerate `node.kubernetes.io/not-ready:NoSchedule`.
@@ -108,7 +108,7 @@ pub(crate) struct WorkloadLayout {
     pub(crate) safe_to_evict: Option<bool>,
     pub(crate) rules: PodRules,
     /// Some workload's affinity or topology spread counts these pods, so binding one may unblock a Pending pod.
-    pub(crate) is_awaited: bool,
+    pub(crate) may_unblock_pending_pods: bool,
     /// The pods that exist at the start: by ordinal for a StatefulSet, otherwise the unhealthy ones first.
     pub(crate) pods: Vec<InitialPod>,
 }
@@ -117,7 +117,7 @@ pub(crate) struct WorkloadLayout {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DoNotDisrupt {
     Always,
-    /// Protects the pod until it reaches this age.
+    /// Karpenter does not disrupt the pod until it reaches this age.
     For(Span),
 }
 
@@ -144,16 +144,16 @@ pub(crate) enum PodHealth {
 /// One hard limit of a ResourceQuota.
 #[derive(Clone, Debug)]
 pub(crate) struct Quota {
-    /// The kind of object that sets the limit, for messages.
+    /// The kind of Kubernetes object that sets this quota limit, as shown in messages.
     pub(crate) kind: &'static str,
     pub(crate) name: String,
     pub(crate) hard: u64,
-    /// What one pod of each workload uses, in the unit of `hard`.
+    /// The amount of the quota that one pod of each workload uses, in the same unit as the limit `hard`.
     pub(crate) per_pod: Vec<(AppId, u64)>,
 }
 
-static UNCONSTRAINED: WorkloadLayout = WorkloadLayout {
-    class: 0,
+static UNCONSTRAINED_WORKLOAD: WorkloadLayout = WorkloadLayout {
+    eligibility_class: 0,
     tolerates_cordon: false,
     tolerates_not_ready: false,
     tolerates_unreachable: false,
@@ -161,13 +161,13 @@ static UNCONSTRAINED: WorkloadLayout = WorkloadLayout {
     do_not_disrupt: None,
     safe_to_evict: None,
     rules: PodRules::NONE,
-    is_awaited: false,
+    may_unblock_pending_pods: false,
     pods: Vec::new(),
 };
 
 impl ClusterLayout {
-    pub(crate) fn workload(&self, app: AppId) -> &WorkloadLayout {
-        self.apps.get(app.index()).unwrap_or(&UNCONSTRAINED)
+    pub(crate) fn workload_layout(&self, app: AppId) -> &WorkloadLayout {
+        self.apps.get(app.index()).unwrap_or(&UNCONSTRAINED_WORKLOAD)
     }
 
     fn node_group(&self, pool: Option<PoolId>) -> Option<&NodeGroupLayout> {
@@ -207,47 +207,54 @@ impl ClusterLayout {
     }
 
     #[inline]
-    pub(super) fn node_profile(&self, site: NodeLocation) -> Option<&NodeProfile> {
-        let group = self.node_group(site.pool)?;
-        let listed = site.node.and_then(|node| self.initial_node_by_id(site.pool, node));
-        let launched = || group.zones.iter().find(|(zone, _)| *zone == site.zone).map(|(_, profile)| profile);
+    pub(super) fn node_profile(&self, location: NodeLocation) -> Option<&NodeProfile> {
+        let group = self.node_group(location.pool)?;
+        let listed = location.node.and_then(|node| self.initial_node_by_id(location.pool, node));
+        let launched = || group.zones.iter().find(|(zone, _)| *zone == location.zone).map(|(_, profile)| profile);
         listed.map(|node| &node.profile).or_else(launched)
     }
 
-    pub(crate) fn capacity(&self, spec: &Spec, site: NodeLocation) -> Capacity {
-        self.node_profile(site).map_or_else(|| Capacity::of_group(spec, site.pool), |profile| profile.capacity)
+    pub(crate) fn capacity(&self, spec: &Spec, location: NodeLocation) -> Capacity {
+        self.node_profile(location)
+            .map_or_else(|| Capacity::of_node_group(spec, location.pool), |profile| profile.capacity)
     }
 
     /// Whether the scheduler sees a group. It does not see a managed control plane or a pool that only hosts clients.
     pub(crate) fn is_visible_to_scheduler(&self, spec: &Spec, pool: Option<PoolId>) -> bool {
         match pool {
             Some(pool) => spec.pools[pool].runs_apps || spec.pools[pool].upgrade,
-            None => spec.control_plane.schedulable || !(spec.control_plane.managed || self.control_plane.hidden),
+            None => {
+                spec.control_plane.schedulable
+                    || !(spec.control_plane.managed || self.control_plane.hidden_from_scheduler)
+            }
         }
     }
 
-    /// Whether a workload's pods may run on a node, going by its labels and taints and the `pool` shorthand.
+    /// Whether a workload's pods may run on a node, based on the node's labels and taints and the workload's `pool`
+    /// setting.
     #[inline]
-    pub(crate) fn node_eligibility(&self, spec: &Spec, app: AppId, site: NodeLocation) -> NodeEligibility {
+    pub(crate) fn node_eligibility(&self, spec: &Spec, app: AppId, location: NodeLocation) -> NodeEligibility {
         let workload: &AppSpec = &spec.apps[app];
         let everywhere = workload.kind == WorkloadKind::DaemonSet { everywhere: true };
         let open =
-            site.pool.map_or_else(|| self.is_visible_to_scheduler(spec, None), |pool| spec.pools[pool].runs_apps);
-        let untainted = site.pool.is_some() || spec.control_plane.schedulable;
-        let declared = self.node_profile(site).and_then(|profile| profile.access.get(self.workload(app).class));
+            location.pool.map_or_else(|| self.is_visible_to_scheduler(spec, None), |pool| spec.pools[pool].runs_apps);
+        let untainted = location.pool.is_some() || spec.control_plane.schedulable;
+        let declared = self
+            .node_profile(location)
+            .and_then(|profile| profile.eligibility_by_class.get(self.workload_layout(app).eligibility_class));
         let declared = declared.copied().unwrap_or(NodeEligibility { selected: true, tolerated: untainted });
         // A node that is hidden from the scheduler has no real labels to select it by, but it needs its network plugin
         // and kube-proxy.
-        let selected = declared.selected || everywhere && !self.is_visible_to_scheduler(spec, site.pool);
+        let selected = declared.selected || everywhere && !self.is_visible_to_scheduler(spec, location.pool);
         NodeEligibility {
-            selected: selected && workload.suits(site.pool, open),
+            selected: selected && workload.suits(location.pool, open),
             tolerated: declared.tolerated || everywhere,
         }
     }
 
     /// Whether a node's labels and taints allow a workload's pods.
-    pub(crate) fn node_allows(&self, spec: &Spec, app: AppId, site: NodeLocation) -> bool {
-        self.node_eligibility(spec, app, site) == NodeEligibility { selected: true, tolerated: true }
+    pub(crate) fn node_allows_workload(&self, spec: &Spec, app: AppId, location: NodeLocation) -> bool {
+        self.node_eligibility(spec, app, location) == NodeEligibility { selected: true, tolerated: true }
     }
 
     /// Every node of a group at the start of a run.
@@ -265,18 +272,18 @@ impl ClusterLayout {
     }
 
     /// Whether any present or future node of a group allows a workload's pods.
-    pub(crate) fn group_allows(&self, spec: &Spec, app: AppId, pool: Option<PoolId>) -> bool {
+    pub(crate) fn node_group_allows_workload(&self, spec: &Spec, app: AppId, pool: Option<PoolId>) -> bool {
         let listed = self.node_group(pool).map_or(0, |group| group.nodes.len());
         let launched = self.launch_zones(spec, pool).map(|zone| NodeLocation { node: None, pool, zone });
         launched
             .chain(self.initial_node_locations(spec, pool).take(listed))
-            .any(|site| self.node_allows(spec, app, site))
+            .any(|site| self.node_allows_workload(spec, app, site))
     }
 }
 
 impl Capacity {
     /// The capacity that the scenario gives for every node of a group.
-    pub(crate) fn of_group(spec: &Spec, pool: Option<PoolId>) -> Capacity {
+    pub(crate) fn of_node_group(spec: &Spec, pool: Option<PoolId>) -> Capacity {
         match pool.map(|pool| &spec.pools[pool]) {
             Some(pool) => Capacity { cpu: pool.cpu, memory: pool.memory, pods: pool.max_pods },
             None => Capacity { cpu: spec.control_plane.cpu, memory: spec.control_plane.memory, pods: MASTER_MAX_PODS },

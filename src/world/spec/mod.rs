@@ -63,15 +63,19 @@ pub struct Spec {
 
 impl Spec {
     /// How many evictions a PodDisruptionBudget allows when all of its pods are Ready.
-    pub(crate) fn evictions_allowed(&self, budget: &BudgetSpec) -> u32 {
-        let is_absolute = matches!(budget.rule, BudgetRule::MinAvailable(IntOrPercent::Int(_)));
-        let replicas = budget.apps.iter().map(|app| self.apps[*app].replicas).sum();
-        if is_absolute || self.has_scale_subresource(budget) { budget.disruptions_allowed(replicas) } else { 0 }
+    pub(crate) fn evictions_allowed(&self, pdb: &BudgetSpec) -> u32 {
+        let is_absolute = matches!(pdb.rule, BudgetRule::MinAvailable(IntOrPercent::Int(_)));
+        let replicas = pdb.apps.iter().map(|app| self.apps[*app].replicas).sum();
+        if is_absolute || self.pdb_has_expected_pod_count(pdb) {
+            pdb.disruptions_allowed_when_all_ready(replicas)
+        } else {
+            0
+        }
     }
     /// Whether the disruption controller can compute a PodDisruptionBudget's expected pod count. Bare pods among its
     /// other pods count as zero, but a DaemonSet or a Job, which has no scale subresource, makes the lookup fail.
-    pub(crate) fn has_scale_subresource(&self, budget: &BudgetSpec) -> bool {
-        let apps = || budget.apps.iter().map(|app| &self.apps[*app]);
+    pub(crate) fn pdb_has_expected_pod_count(&self, pdb: &BudgetSpec) -> bool {
+        let apps = || pdb.apps.iter().map(|app| &self.apps[*app]);
         apps().all(|app| !app.is_daemon() && app.keeper != Keeper::Job)
             && apps().any(|app| app.keeper != Keeper::Nobody)
     }

@@ -14,7 +14,7 @@ pub(crate) const UDP_CONNTRACK_TIMEOUT: Span = Span::secs(30);
 #[derive(Clone, Debug, Default)]
 pub(crate) struct NetworkSpec {
     /// The workloads that serve cluster DNS. If there are none, DNS fails only when a fault is injected.
-    pub(crate) dns: Vec<AppId>,
+    pub(crate) dns_apps: Vec<AppId>,
     /// Whether the CNI plugin implements Services with eBPF, in place of kube-proxy.
     pub(crate) has_ebpf_proxy: bool,
     pub(crate) lameducks: BTreeMap<AppId, Lameduck>,
@@ -45,7 +45,7 @@ impl NetworkSpec {
 /// A period after SIGTERM in which a process keeps serving, such as CoreDNS's `lameduck`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Lameduck {
-    /// Above zero.
+    /// How long the process keeps serving after SIGTERM. Greater than zero.
     pub(crate) duration: Span,
     pub(crate) fails_readiness: bool,
 }
@@ -77,35 +77,41 @@ pub(crate) struct AddressCache {
 /// When a client looks up the pod addresses of a headless Service again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CacheRefresh {
-    /// After a connection has ended. Meanwhile, requests use the connections that remain.
+    /// The client repeats the DNS lookup after a connection has ended. Until then, requests use the remaining
+    /// connections.
     OnDisconnect,
-    /// At a fixed period. Meanwhile, requests go to every cached address, whether or not it answers.
+    /// The client repeats the DNS lookup periodically. In between, requests go to every cached address, even a dead
+    /// one.
     Periodic,
 }
 
 /// The address of a LoadBalancer Service that one node at a time announces by ARP or NDP.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct L2Announcement {
-    /// The DaemonSet whose pods announce the address. Without one, any node that has Service rules can.
+    /// The DaemonSet whose pods announce the Service's address. If `None`, any node that has Service rules can announce
+    /// it.
     pub(crate) speaker: Option<AppId>,
     pub(crate) election: AnnouncerElection,
     /// Time from the loss of the announcing node until another node announces the address.
     pub(crate) failover: Dist,
-    /// Time to move the address away from a node that is still reachable.
+    /// Time to move the Service's address away from an announcing node that is still reachable.
     pub(crate) handover: Dist,
-    /// Whether `externalTrafficPolicy: Local` limits the election to nodes with a serving pod.
-    pub(crate) follows_endpoints: bool,
-    /// Whether a node takes part in the election only once its pod network works.
+    /// Whether `externalTrafficPolicy: Local` allows only nodes with a serving pod to announce the Service's address.
+    pub(crate) requires_local_endpoint: bool,
+    /// Whether a node can announce the Service's address only once its pod network works.
     pub(crate) waits_for_network: bool,
-    /// Whether `node.kubernetes.io/exclude-from-external-load-balancers` takes a node out of the election.
+    /// Whether the label `node.kubernetes.io/exclude-from-external-load-balancers` stops a node from announcing the
+    /// address.
     pub(crate) honors_exclude_label: bool,
 }
 
 /// How the node that announces a Service's address is chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AnnouncerElection {
-    /// The first eligible node in a fixed order, so the address returns to a node that has restarted.
+    /// The first eligible node in a fixed order announces the address, so the address returns to a node that has
+    /// restarted.
     Hash,
-    /// The node that acquires a Lease through the API. It keeps the address for as long as it is eligible.
+    /// The node that acquires a Lease through the API announces the address, and keeps it for as long as it is
+    /// eligible.
     Lease,
 }

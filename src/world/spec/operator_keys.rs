@@ -1,30 +1,30 @@
-//! The scenario keys of replicated applications and operators. Product profiles and facts files set the same keys, so
-//! they are declared below both the scenario reader and the import.
+//! The scenario keys of replicated applications and operators. They are declared here because both the scenario reader
+//! and the cluster import use them: product profiles and facts files set the same keys.
 
 use crate::base::Span;
 use crate::config::quantity::LONGEST;
 use crate::config::{Entry, Kind, Setting};
 
 /// The most copies or volumes that a replicated application may have.
-pub(crate) const REPLICATION_COUNT_MAX: u64 = 1000;
+pub(crate) const MAX_COPIES_OR_VOLUMES: u64 = 1000;
 
-const COUNT: Kind = Kind::Count { min: 0, max: REPLICATION_COUNT_MAX };
-const DURATION: Kind = Kind::Duration { min: Span::ZERO, max: LONGEST };
-const OFF_BY_DEFAULT: &str = "rollproof's choice: a mechanism is simulated only if the scenario asks for it";
-const LONGHORN_SETTINGS: &str = "longhorn-manager types/setting.go";
-const DRAIN_CLEANER: &str = "strimzi drain-cleaner ValidatingWebhook.java";
+const COUNT_SETTING_KIND: Kind = Kind::Count { min: 0, max: MAX_COPIES_OR_VOLUMES };
+const DURATION_SETTING_KIND: Kind = Kind::Duration { min: Span::ZERO, max: LONGEST };
+const OFF_BY_DEFAULT_SOURCE: &str = "rollproof's choice: a mechanism is simulated only if the scenario asks for it";
+const LONGHORN_SETTINGS_SOURCE: &str = "longhorn-manager types/setting.go";
+const DRAIN_CLEANER_SOURCE: &str = "strimzi drain-cleaner ValidatingWebhook.java";
 
-const fn setting(key: &'static str, kind: Kind, default: &'static str, about: &'static str) -> Setting {
-    Setting { key, about, kind, default, unit: "", source: OFF_BY_DEFAULT }
+const fn off_by_default_setting(key: &'static str, kind: Kind, default: &'static str, about: &'static str) -> Setting {
+    Setting { key, about, kind, default, unit: "", source: OFF_BY_DEFAULT_SOURCE }
 }
 
 /// The settings of `[app.NAME.replication]`, except those that name workloads.
-pub(crate) static REPLICATION_KEYS: Entry = Entry {
+pub(crate) static REPLICATION_SETTINGS_SCHEMA: Entry = Entry {
     name: "replication",
     about: "Makes the workload a replicated application: its pods are members that hold copies of the same data.",
     details: "",
     settings: &[
-        setting(
+        off_by_default_setting(
             "quorum",
             Kind::Choice(&["none", "majority"]),
             "\"none\"",
@@ -32,27 +32,42 @@ pub(crate) static REPLICATION_KEYS: Entry = Entry {
         ),
         Setting {
             unit: "members",
-            ..setting("copies", COUNT, "0", "How many members hold each piece of data; 0 means all of them.")
+            ..off_by_default_setting(
+                "copies",
+                COUNT_SETTING_KIND,
+                "0",
+                "How many members hold each piece of data; 0 means all of them.",
+            )
         },
         Setting {
             unit: "copies",
-            ..setting("min_in_sync", COUNT, "0", "How many copies must be in sync to accept a write; 0 means no limit.")
+            ..off_by_default_setting(
+                "min_in_sync",
+                COUNT_SETTING_KIND,
+                "0",
+                "How many copies must be in sync to accept a write; 0 means no limit.",
+            )
         },
-        setting(
+        off_by_default_setting(
             "failure_domain",
             Kind::Choice(&["pod", "node"]),
             "\"pod\"",
             "With `node`, the copies of a piece of data are on different nodes, so the members on one node may stop \
              together.",
         ),
-        setting(
+        off_by_default_setting(
             "catch_up",
             Kind::Dist,
             "\"0s\"",
             "Time from when a restarted member listens until its data is in sync. The pod may be Ready meanwhile.",
         ),
-        setting("leader", Kind::Bool, "false", "Whether one member is the leader, without which requests fail."),
-        setting(
+        off_by_default_setting(
+            "leader",
+            Kind::Bool,
+            "false",
+            "Whether one member is the leader, without which requests fail.",
+        ),
+        off_by_default_setting(
             "switchover",
             Kind::Choice(&["never", "on-stop", "on-cordon"]),
             "\"never\"",
@@ -60,32 +75,42 @@ pub(crate) static REPLICATION_KEYS: Entry = Entry {
         ),
         Setting {
             source: "rollproof's estimate: a planned handover needs no failure detection",
-            ..setting("switchover_time", Kind::Dist, "\"1s\"", "Time without a leader during a planned handover.")
+            ..off_by_default_setting(
+                "switchover_time",
+                Kind::Dist,
+                "\"1s\"",
+                "Time without a leader during a planned handover.",
+            )
         },
         Setting {
             source: "rollproof's estimate: a failure detection timeout and an election",
-            ..setting("failover_time", Kind::Dist, "\"10s\"", "Time without a leader after the leader is lost.")
+            ..off_by_default_setting(
+                "failover_time",
+                Kind::Dist,
+                "\"10s\"",
+                "Time without a leader after the leader is lost.",
+            )
         },
-        setting(
+        off_by_default_setting(
             "service",
             Kind::Choice(&["all", "leader", "followers"]),
             "\"all\"",
             "The members that the workload's Service selects, by a role label that follows the leader.",
         ),
-        setting(
+        off_by_default_setting(
             "leader_node",
             Kind::Text,
             "\"\"",
             "The listed node that the leader runs on at the start. If empty, the seed chooses the leader.",
         ),
-        setting(
+        off_by_default_setting(
             "client_retry",
-            DURATION,
+            DURATION_SETTING_KIND,
             "\"0s\"",
             "How long clients in the cluster retry on other members before a request fails. Such clients connect to \
              members directly; with 0s they use the Service.",
         ),
-        setting(
+        off_by_default_setting(
             "waits_to_stop",
             Kind::Bool,
             "false",
@@ -93,35 +118,40 @@ pub(crate) static REPLICATION_KEYS: Entry = Entry {
         ),
         Setting {
             unit: "volumes",
-            ..setting("volumes", COUNT, "0", "For a DaemonSet, how many volumes its nodes store; 0 means one per node.")
+            ..off_by_default_setting(
+                "volumes",
+                COUNT_SETTING_KIND,
+                "0",
+                "For a DaemonSet, how many volumes its nodes store; 0 means one per node.",
+            )
         },
         Setting {
-            source: LONGHORN_SETTINGS,
-            ..setting(
+            source: LONGHORN_SETTINGS_SOURCE,
+            ..off_by_default_setting(
                 "replace_after",
-                DURATION,
+                DURATION_SETTING_KIND,
                 "\"10m\"",
                 "For a DaemonSet, how long a failed copy is waited for before it is rebuilt on another node.",
             )
         },
     ],
-    sources: &["etcd documentation, FAQ: \"What is failure tolerance?\"", LONGHORN_SETTINGS],
+    sources: &["etcd documentation, FAQ: \"What is failure tolerance?\"", LONGHORN_SETTINGS_SOURCE],
 };
 
 /// The settings of `[app.NAME.operator]`, except `fields`.
-pub(crate) static OPERATOR_KEYS: Entry = Entry {
+pub(crate) static OPERATOR_SETTINGS_SCHEMA: Entry = Entry {
     name: "operator",
     about: "The operator that manages the workload's pods and their PodDisruptionBudgets.",
     details: "",
     settings: &[
-        setting(
+        off_by_default_setting(
             "resource",
             Kind::Text,
             "\"\"",
             "The custom resource that configures the workload, such as \"Cluster shop/db\". If set, advice changes \
              only the keys in `fields`.",
         ),
-        setting(
+        off_by_default_setting(
             "pdb",
             Kind::Choice(&["none", "by-role", "per-node", "until-in-sync"]),
             "\"none\"",
@@ -130,8 +160,8 @@ pub(crate) static OPERATOR_KEYS: Entry = Entry {
              member while another is out of sync.",
         ),
         Setting {
-            source: LONGHORN_SETTINGS,
-            ..setting(
+            source: LONGHORN_SETTINGS_SOURCE,
+            ..off_by_default_setting(
                 "last_copy",
                 Kind::Choice(&["block", "move", "move-all", "allow"]),
                 "\"block\"",
@@ -140,18 +170,18 @@ pub(crate) static OPERATOR_KEYS: Entry = Entry {
             )
         },
     ],
-    sources: &["cloudnative-pg pkg/specs/poddisruptionbudget.go", LONGHORN_SETTINGS],
+    sources: &["cloudnative-pg pkg/specs/poddisruptionbudget.go", LONGHORN_SETTINGS_SOURCE],
 };
 
 /// The settings of a webhook's `evictions` table, except `of`.
-pub(crate) static EVICTION_KEYS: Entry = Entry {
+pub(crate) static EVICTION_SETTINGS_SCHEMA: Entry = Entry {
     name: "evictions",
     about: "Makes the webhook act on evictions, so that an operator can move the pods itself.",
     details: "",
     settings: &[
         Setting {
-            source: DRAIN_CLEANER,
-            ..setting(
+            source: DRAIN_CLEANER_SOURCE,
+            ..off_by_default_setting(
                 "answer",
                 Kind::Choice(&["deny", "retry", "allow"]),
                 "\"deny\"",
@@ -159,13 +189,18 @@ pub(crate) static EVICTION_KEYS: Entry = Entry {
                  retry, or admits it.",
             )
         },
-        setting(
+        off_by_default_setting(
             "moves_every",
-            DURATION,
+            DURATION_SETTING_KIND,
             "\"0s\"",
             "How often the operator deletes one pod whose eviction was requested, if that is safe; 0s means never.",
         ),
-        setting("field", Kind::Text, "\"\"", "The setting that makes the webhook admit evictions, which advice names."),
+        off_by_default_setting(
+            "field",
+            Kind::Text,
+            "\"\"",
+            "The setting that makes the webhook admit evictions, which advice names.",
+        ),
     ],
-    sources: &[DRAIN_CLEANER],
+    sources: &[DRAIN_CLEANER_SOURCE],
 };

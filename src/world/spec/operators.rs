@@ -7,7 +7,7 @@ use crate::base::{Ratio, Span};
 use crate::engine::Dist;
 use crate::world::ids::{AppId, NodeId, WebhookId};
 
-/// The quantile that stands for the maximum of an unbounded distribution.
+/// The quantile used in place of the maximum of an unbounded distribution.
 const WORST_CASE_QUANTILE: Ratio = Ratio::from_ppm(999_999);
 
 /// The replicated applications and operators of a cluster. Empty by default.
@@ -24,26 +24,27 @@ pub(crate) struct OperatorLayout {
 /// An application whose pods, called members, hold copies of the same data.
 #[derive(Clone, Debug)]
 pub(crate) struct ReplicatedApp {
-    /// The workload that stands for the application in reports.
+    /// The workload that represents the application in reports.
     pub(crate) app: AppId,
     /// The workloads whose pods hold data, starting with `app`.
     pub(crate) members: Vec<AppId>,
-    /// The workloads of whose pods a majority must be up. Empty if the application needs no majority.
+    /// The workloads whose pods vote, so a majority of those pods must be up. Empty if the application needs no
+    /// majority.
     pub(crate) voters: Vec<AppId>,
     /// The number of members that hold each piece of data. `None` means all of them.
-    pub(crate) copies: Option<u32>,
+    pub(crate) replication_factor: Option<u32>,
     /// The number of copies that must be in sync to accept a write. Zero means that there is no such limit.
     pub(crate) min_in_sync: u32,
     /// Whether the copies of a piece of data are always on different nodes.
     pub(crate) spreads_over_nodes: bool,
     /// The time from when a member's process listens until its data is in sync.
-    pub(crate) catch_up: Dist,
+    pub(crate) catch_up_time: Dist,
     pub(crate) leader: Option<LeaderSpec>,
     /// How long clients keep retrying on other members. Zero for clients that simply use the Service.
-    pub(crate) client_retry: Span,
-    /// Whether a terminating member keeps running until the application can do without it.
-    pub(crate) waits_to_stop: bool,
-    /// Set for a DaemonSet, whose data stays on its nodes instead of following its pods.
+    pub(crate) client_retry_period: Span,
+    /// Whether a terminating member keeps running until the application can tolerate losing it.
+    pub(crate) delays_shutdown_until_safe: bool,
+    /// Set for a storage DaemonSet, whose data stays on its nodes instead of moving with its pods.
     pub(crate) node_storage: Option<NodeStorage>,
     pub(crate) pdb: OperatorPdb,
 }
@@ -52,12 +53,12 @@ pub(crate) struct ReplicatedApp {
 #[derive(Clone, Debug)]
 pub(crate) struct LeaderSpec {
     pub(crate) switchover: Switchover,
-    /// The time without a leader during a planned change.
+    /// How long the application has no leader during a planned switchover.
     pub(crate) switchover_time: Dist,
-    /// The time without a leader after it is lost, counted from when another member could take over.
+    /// How long the application has no leader after losing one, counted from when another member could take over.
     pub(crate) failover_time: Dist,
     pub(crate) service: ServiceRole,
-    /// The node of the initial leader. `None` leaves the choice to the seed.
+    /// The node that runs the initial leader. `None` picks the leader at random.
     pub(crate) initial_node: Option<NodeId>,
 }
 
@@ -65,9 +66,9 @@ pub(crate) struct LeaderSpec {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Switchover {
     Never,
-    /// When its process gets SIGTERM.
+    /// The leader hands over leadership when its process gets SIGTERM.
     OnStop,
-    /// When its node is cordoned.
+    /// The leader hands over leadership when its node is cordoned.
     OnCordon,
 }
 
@@ -86,7 +87,7 @@ pub(crate) struct NodeStorage {
     pub(crate) volumes: Option<u32>,
     /// The workloads that mount the volumes.
     pub(crate) used_by: Vec<AppId>,
-    /// How long a failed copy is waited for before it is rebuilt on another node.
+    /// How long to wait for a failed volume copy to return before rebuilding it on another node.
     pub(crate) replace_after: Span,
 }
 
@@ -105,13 +106,13 @@ pub(crate) enum OperatorPdb {
 /// What happens to a volume whose only healthy copy is on a cordoned node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LastCopyPolicy {
-    /// The node's PDB stays until another copy is healthy.
+    /// The cordoned node's PDB stays until the volume has a healthy copy on another node.
     Block,
-    /// The copy is moved to another node first.
+    /// The volume's last healthy copy is moved to another node before the cordoned node's PDB is removed.
     Move,
     /// Every copy on a cordoned node is moved first, not only the last one.
     MoveAll,
-    /// The node's PDB is removed regardless.
+    /// The cordoned node's PDB is removed even if the node holds a volume's last healthy copy.
     Allow,
 }
 
@@ -120,7 +121,8 @@ pub(crate) enum LastCopyPolicy {
 pub(crate) struct CustomResource {
     /// The kind and name, such as `Cluster shop/db`.
     pub(crate) name: String,
-    /// The field of the resource for each scenario key that users can change, such as `spec.instances` for `replicas`.
+    /// Maps each scenario key that users can change to its custom resource field, such as `replicas` to
+    /// `spec.instances`.
     pub(crate) fields: BTreeMap<String, String>,
 }
 
@@ -129,31 +131,31 @@ pub(crate) struct CustomResource {
 pub(crate) struct EvictionHook {
     pub(crate) webhook: WebhookId,
     /// The workloads whose evictions the webhook acts on.
-    pub(crate) of: Vec<AppId>,
-    pub(crate) answer: EvictionAnswer,
+    pub(crate) workloads: Vec<AppId>,
+    pub(crate) response: EvictionAnswer,
     /// How often the operator looks for pods to move. `None` if it never moves them.
-    pub(crate) moves_every: Option<Span>,
-    /// The setting that makes the webhook admit evictions, for advice. May be empty.
-    pub(crate) field: String,
+    pub(crate) reconcile_period: Option<Span>,
+    /// The name of the setting that makes the webhook admit evictions, used in suggested fixes. May be empty.
+    pub(crate) admit_setting: String,
 }
 
 /// How a webhook answers an eviction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum EvictionAnswer {
-    /// Denies it with status 500, which many drain tools do not retry.
+    /// The webhook denies the eviction with status 500, which many drain tools do not retry.
     Deny,
-    /// Denies it with status 429, as a PodDisruptionBudget does.
-    Retry,
+    /// The webhook denies the eviction with status 429, as a PodDisruptionBudget does.
+    TooManyRequests,
     Allow,
 }
 
-/// The longest time that a distribution yields, or practically so.
+/// The maximum of a distribution of durations, or a very high quantile if it is unbounded.
 pub(crate) fn worst_case_time(dist: &Dist) -> Span {
     dist.max().unwrap_or_else(|| dist.quantile(WORST_CASE_QUANTILE))
 }
 
 impl OperatorLayout {
-    /// Whether there is nothing to simulate.
+    /// Whether the cluster has no replicated applications and no eviction webhooks.
     pub(crate) fn is_empty(&self) -> bool {
         self.applications.is_empty() && self.eviction_hooks.is_empty()
     }
@@ -170,7 +172,7 @@ impl OperatorLayout {
 
     /// Whether an operator deletes the workload's pods when a drain tries to evict them.
     pub(crate) fn deletes_pods_on_eviction(&self, app: AppId) -> bool {
-        self.eviction_hooks.iter().any(|hook| hook.moves_every.is_some() && hook.of.contains(&app))
+        self.eviction_hooks.iter().any(|hook| hook.reconcile_period.is_some() && hook.workloads.contains(&app))
     }
 
     /// An upper bound on how long a drain waits for an operator that is making progress.
@@ -181,15 +183,16 @@ impl OperatorLayout {
                 .as_ref()
                 .map(|it| worst_case_time(&it.failover_time) + worst_case_time(&it.switchover_time));
             let replacement = application.node_storage.as_ref().map(|storage| storage.replace_after);
-            worst_case_time(&application.catch_up) + election.unwrap_or_default() + replacement.unwrap_or_default()
+            worst_case_time(&application.catch_up_time) + election.unwrap_or_default() + replacement.unwrap_or_default()
         };
-        let reconciliation = self.eviction_hooks.iter().filter_map(|hook| hook.moves_every).max();
+        let reconciliation = self.eviction_hooks.iter().filter_map(|hook| hook.reconcile_period).max();
         self.applications.iter().map(recovery).max().unwrap_or_default() + reconciliation.unwrap_or_default()
     }
 }
 
 impl CustomResource {
-    /// Says where to find one of `fields`. A field that has ` in ` names its own object, such as a StorageClass.
+    /// Formats a field path as `FIELD in RESOURCE`. A path that already contains ` in ` names its own object, such as a
+    /// StorageClass, and is returned unchanged.
     pub(crate) fn describe_field(&self, field: &str) -> String {
         if field.contains(" in ") { field.to_owned() } else { format!("{field} in {}", self.name) }
     }
@@ -209,7 +212,7 @@ impl ReplicatedApp {
     /// The number of members that hold each piece of data.
     pub(crate) fn copy_count(&self, spec: &Spec) -> u32 {
         let members = self.members.iter().map(|app| spec.apps[*app].replicas).sum();
-        self.copies.map_or(members, |copies| copies.min(members))
+        self.replication_factor.map_or(members, |copies| copies.min(members))
     }
 
     /// How many voters may be down without losing the majority. `None` if no majority is needed.

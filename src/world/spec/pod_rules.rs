@@ -11,14 +11,14 @@ use std::ops::RangeInclusive;
 use super::{ClusterLayout, NodeLocation, Spec, Spread};
 use crate::world::ids::AppId;
 
-/// What divides nodes into topology domains.
+/// A `topologyKey`: the node property that divides nodes into topology domains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum TopologyKey {
     /// Each node is a domain.
     Host,
     /// The simulated failure domain, which every node has.
     Zone,
-    /// A node label, as an index into [`NodeProfile::domains`](super::NodeProfile::domains).
+    /// A node label, as an index into [`NodeProfile::topology_domains`](super::NodeProfile::domains).
     Label(usize),
 }
 
@@ -37,7 +37,7 @@ pub(crate) struct SpreadConstraint {
     pub(crate) key: TopologyKey,
     /// `maxSkew`. At least 1.
     pub(crate) max_skew: u32,
-    /// With fewer domains than this, the smallest domain counts as empty.
+    /// `minDomains`: with fewer eligible topology domains than this, the global minimum pod count is treated as zero.
     pub(crate) min_domains: u32,
     /// `nodeTaintsPolicy: Honor`.
     pub(crate) honors_taints: bool,
@@ -66,7 +66,7 @@ impl PodRules {
 impl ClusterLayout {
     /// A workload's rules, including those that its `spread` and `host_port` shorthands stand for.
     pub(crate) fn pod_rules(&self, spec: &Spec, app: AppId) -> Cow<'_, PodRules> {
-        let (workload, mut rules) = (&spec.apps[app], Cow::Borrowed(&self.workload(app).rules));
+        let (workload, mut rules) = (&spec.apps[app], Cow::Borrowed(&self.workload_layout(app).rules));
         let same_host = || AffinityTerm { apps: vec![app], key: TopologyKey::Host };
         let spread = |key, max_skew| SpreadConstraint {
             apps: vec![app],
@@ -90,11 +90,13 @@ impl ClusterLayout {
     }
 
     /// A node's topology domain for `key`, or `None` if the node lacks the label or `key` is the host name.
-    pub(crate) fn topology_domain(&self, key: TopologyKey, site: NodeLocation) -> Option<usize> {
+    pub(crate) fn topology_domain(&self, key: TopologyKey, location: NodeLocation) -> Option<usize> {
         let domain = match key {
             TopologyKey::Host => None,
-            TopologyKey::Zone => Some(site.zone.0),
-            TopologyKey::Label(label) => self.node_profile(site).and_then(|profile| profile.domains[label]),
+            TopologyKey::Zone => Some(location.zone.0),
+            TopologyKey::Label(label) => {
+                self.node_profile(location).and_then(|profile| profile.topology_domains[label])
+            }
         };
         domain.map(|domain| domain as usize)
     }
@@ -103,9 +105,9 @@ impl ClusterLayout {
 /// The number of a workload's pods on one node.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PodCount {
-    pub(crate) all: u32,
-    /// The count without terminating pods, which topology spread ignores.
-    pub(crate) live: u32,
+    pub(crate) total: u32,
+    /// The number of pods excluding terminating ones, which topology spread ignores.
+    pub(crate) non_terminating: u32,
 }
 
 /// A view of the nodes and the pods on them.
@@ -113,7 +115,7 @@ pub(crate) trait ClusterView {
     /// How this view refers to a node.
     type Host: Copy;
     fn hosts(&self) -> impl Iterator<Item = Self::Host>;
-    fn site(&self, host: Self::Host) -> NodeLocation;
+    fn node_location(&self, host: Self::Host) -> NodeLocation;
     fn pod_count(&self, app: AppId, host: Self::Host) -> PodCount;
 }
 
@@ -137,13 +139,13 @@ struct DomainPodLimit<'r> {
 }
 
 /// A workload's host port, topology spread and affinity rules, prepared for one scheduling decision.
-pub(crate) struct PodFilter<'r, C> {
+pub(crate) struct SchedulingRuleFilter<'r, C> {
     layout: &'r ClusterLayout,
-    census: C,
+    cluster_view: C,
     checks: Vec<DomainPodLimit<'r>>,
 }
 
-impl<'r, C: ClusterView> PodFilter<'r, C> {
+impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
     /// Counts the matching pods in each topology domain. Does no work for a workload without scheduling rules.
     pub(crate) fn new(
         spec: &Spec,
@@ -152,7 +154,7 @@ impl<'r, C: ClusterView> PodFilter<'r, C> {
         rules: &'r PodRules,
         cluster_view: C,
     ) -> Self {
-        let mut filter = PodFilter { layout, census: cluster_view, checks: Vec::new() };
+        let mut filter = SchedulingRuleFilter { layout, cluster_view, checks: Vec::new() };
         if !rules.port_conflicts.is_empty() {
             filter.checks.push(filter.build_zero_pod_limit(
                 RuleConflict::HostPort,
@@ -169,15 +171,15 @@ impl<'r, C: ClusterView> PodFilter<'r, C> {
         }
         for term in &rules.affinity {
             let check = filter.build_zero_pod_limit(RuleConflict::Affinity, &term.apps, term.key, |_| true);
-            // The first pod of a group with affinity to itself may go anywhere.
-            let is_first =
-                term.apps.contains(&app) && filter.census.hosts().all(|host| filter.count_on_node(&check, host) == 0);
+            // If no matching pod exists yet, a pod that matches its own affinity term may be scheduled in any topology
+            // domain.
+            let is_first = term.apps.contains(&app)
+                && filter.cluster_view.hosts().all(|host| filter.count_on_node(&check, host) == 0);
             filter.checks.push(DomainPodLimit { allowed: u32::from(!is_first)..=u32::MAX, ..check });
         }
         filter
     }
 
-    /// Whether there is no rule to check.
     pub(crate) fn is_empty(&self) -> bool {
         self.checks.is_empty()
     }
@@ -196,14 +198,15 @@ impl<'r, C: ClusterView> PodFilter<'r, C> {
         if check.key == TopologyKey::Host {
             return Some(self.count_on_node(check, host));
         }
-        let domain = self.layout.topology_domain(check.key, self.census.site(host))?;
+        let domain = self.layout.topology_domain(check.key, self.cluster_view.node_location(host))?;
         Some(check.counts.get(domain).copied().flatten().unwrap_or(0))
     }
 
-    /// The pods on one node that a rule counts.
+    /// The number of pods on one node that match a scheduling rule. Topology spread excludes terminating pods.
     fn count_on_node(&self, check: &DomainPodLimit<'_>, host: C::Host) -> u32 {
-        let counted = |pods: PodCount| if check.conflict == RuleConflict::Spread { pods.live } else { pods.all };
-        check.apps.iter().map(|app| counted(self.census.pod_count(*app, host))).sum()
+        let counted =
+            |pods: PodCount| if check.conflict == RuleConflict::Spread { pods.non_terminating } else { pods.total };
+        check.apps.iter().map(|app| counted(self.cluster_view.pod_count(*app, host))).sum()
     }
 
     /// Builds a scheduling check that allows no pod of `apps` in a node's topology domain, counting the pods on the
@@ -219,8 +222,8 @@ impl<'r, C: ClusterView> PodFilter<'r, C> {
         if key == TopologyKey::Host {
             return check;
         }
-        for host in self.census.hosts() {
-            let site = self.census.site(host);
+        for host in self.cluster_view.hosts() {
+            let site = self.cluster_view.node_location(host);
             if let Some(domain) = self.layout.topology_domain(key, site).filter(|_| is_eligible(site)) {
                 let pods = self.count_on_node(&check, host);
                 check.counts.resize(check.counts.len().max(domain + 1), None);
@@ -230,9 +233,9 @@ impl<'r, C: ClusterView> PodFilter<'r, C> {
         check
     }
 
-    /// Cordoned nodes are domains too. So are tainted ones, such as control-plane nodes, unless the constraint honors
-    /// taints. Source: `podtopologyspread/common.go`, `matchNodeInclusionPolicies` and
-    /// `nodeLabelsMatchSpreadConstraints`.
+    /// Builds the per-domain pod limit for a topology spread constraint. Cordoned nodes count as domains. So do tainted
+    /// ones, such as control-plane nodes, unless the constraint honors taints. Source: `podtopologyspread/common.go`,
+    /// `matchNodeInclusionPolicies` and `nodeLabelsMatchSpreadConstraints`.
     fn build_spread_limit(
         &self,
         spec: &Spec,
@@ -253,7 +256,7 @@ impl<'r, C: ClusterView> PodFilter<'r, C> {
         let check = self.build_zero_pod_limit(RuleConflict::Spread, &constraint.apps, constraint.key, is_eligible);
         let smallest = |(domains, least): (u32, u32), pods: u32| (domains + 1, least.min(pods));
         let (domains, least) = if constraint.key == TopologyKey::Host {
-            let hosts = self.census.hosts().filter(|host| is_eligible(self.census.site(*host)));
+            let hosts = self.cluster_view.hosts().filter(|host| is_eligible(self.cluster_view.node_location(*host)));
             hosts.map(|host| self.count_on_node(&check, host)).fold((0, u32::MAX), smallest)
         } else {
             check.counts.iter().flatten().copied().fold((0, u32::MAX), smallest)

@@ -1,19 +1,19 @@
-//! What a workload is for. The role decides which fixes are safe to suggest, and does not affect the simulation.
+//! Workload roles, such as stateless or quorum member. The role decides which fixes are safe to suggest, and does not
+//! affect the simulation.
 
-/// The role of a workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum WorkloadRole {
-    /// Its pods are interchangeable.
+    /// The workload's pods are interchangeable.
     Stateless,
     /// Each pod holds data that another replica would not have.
     DataStore,
-    /// Its pods form a consensus group, whose membership is configured.
+    /// The workload's pods form a consensus group with a configured membership.
     QuorumMember,
     /// Only one pod may run at a time.
     Singleton,
-    /// It serves an admission or conversion webhook.
+    /// The workload serves an admission or conversion webhook.
     Webhook,
-    /// It is part of the cluster's infrastructure.
+    /// The workload is a cluster add-on, that is, part of the cluster's infrastructure.
     AddOn,
 }
 

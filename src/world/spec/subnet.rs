@@ -14,12 +14,12 @@ pub(crate) struct Subnet {
     pub(crate) name: String,
     /// The number of addresses that nodes can use.
     pub(crate) addresses: u64,
-    /// The addresses that one node of each pool takes.
+    /// The number of IP addresses that one node of each pool takes from the subnet.
     pub(crate) per_node: Vec<(PoolId, u64)>,
 }
 
 impl Subnet {
-    /// The addresses that are in use if each pool has `nodes(pool)` nodes.
+    /// The number of IP addresses in use if each pool has `node_count(pool)` nodes.
     fn used_addresses(&self, node_count: impl Fn(PoolId) -> u64) -> u64 {
         self.per_node.iter().fold(0, |sum, (pool, each)| sum.saturating_add(each.saturating_mul(node_count(*pool))))
     }
@@ -29,19 +29,20 @@ impl Subnet {
         self.used_addresses(|pool| spec.pools[pool].count.into())
     }
 
-    /// The most addresses that one node takes.
+    /// The largest number of IP addresses that a node of any pool takes from the subnet.
     pub(crate) fn max_addresses_per_node(&self) -> u64 {
         self.per_node.iter().map(|(_, each)| *each).max().unwrap_or(0)
     }
 
-    /// The reason for a launch that fails because this subnet is full.
+    /// The error message for an instance launch that fails because this subnet has too few free IP addresses.
     fn shortage_message(&self) -> String {
         format!("subnet {} has too few free IP addresses", self.name)
     }
 }
 
 impl ClusterLayout {
-    /// The first subnet that has no room for another node of `pool`, if each pool has `nodes(pool)` nodes.
+    /// The first subnet with too few free IP addresses for another node of `pool`, if each pool has `nodes(pool)`
+    /// nodes.
     pub(crate) fn first_full_subnet(&self, pool: Option<PoolId>, nodes: impl Fn(PoolId) -> u64) -> Option<&Subnet> {
         self.subnets.iter().find(|subnet| {
             let own = subnet.per_node.iter().find(|(user, _)| Some(*user) == pool);
@@ -49,8 +50,8 @@ impl ClusterLayout {
         })
     }
 
-    /// Says why a launch failed. [`Refusal`] is exhaustive, so a full subnet is reported as [`Refusal::Failed`] and is
-    /// recognized here from the running `instances`.
+    /// Describes why an instance launch failed. [`Refusal`] has no variant for a full subnet, so that case is reported
+    /// as [`Refusal::Failed`] and detected here from the running `instances`.
     pub(crate) fn describe_launch_failure<'i, I>(&self, launch: &RefusedLaunch, instances: impl Fn() -> I) -> String
     where
         I: Iterator<Item = &'i Instance>,
@@ -60,7 +61,8 @@ impl ClusterLayout {
         full.map_or_else(|| launch.why.name().to_owned(), Subnet::shortage_message)
     }
 
-    /// The subnet that an upgrade tool's error reports as full. Such an error has no other evidence.
+    /// Finds the subnet that an upgrade tool's `error` message reports as full. The message text is the only available
+    /// evidence.
     pub(crate) fn full_subnet_named_in(&self, error: &str) -> Option<&Subnet> {
         self.subnets.iter().find(|subnet| error.contains(&subnet.shortage_message()))
     }

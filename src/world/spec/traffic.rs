@@ -64,9 +64,9 @@ pub struct Wave {
 /// How the simulator computes the outcomes of requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Settling {
-    /// In aggregate, for each interval in which the cluster's state does not change.
+    /// Request outcomes are computed in aggregate, for each interval in which the cluster's state does not change.
     Interval,
-    /// Individually, for each request.
+    /// Request outcomes are computed individually, for each request.
     PerRequest,
 }
 
@@ -107,14 +107,14 @@ pub struct GroupSpec {
 }
 
 /// Number of constant-rate steps that approximate one period of a `Wave`.
-const WAVE_STEPS: u64 = 16;
+const STEPS_PER_RATE_WAVE: u64 = 16;
 
 impl GroupSpec {
     /// The next time after `now` at which the request rate changes.
     pub fn next_change(&self, now: Time) -> Option<Time> {
         let step = self.steps.iter().map(|step| Time::ZERO + step.at).filter(|at| *at > now).min();
-        let wave = self.wave.filter(|wave| !(wave.period / WAVE_STEPS).is_zero()).map(|wave| {
-            let length = wave.period / WAVE_STEPS;
+        let wave = self.wave.filter(|wave| !(wave.period / STEPS_PER_RATE_WAVE).is_zero()).map(|wave| {
+            let length = wave.period / STEPS_PER_RATE_WAVE;
             (now + Span::nanos(1)).next_tick(Time::ZERO, length)
         });
         step.into_iter().chain(wave).min()
@@ -132,9 +132,9 @@ impl GroupSpec {
         let passed = self.steps.iter().filter(|step| Time::ZERO + step.at <= now);
         let base = passed.max_by_key(|step| step.at).map_or(self.rate, |step| step.rate);
         let Some(wave) = self.wave else { return base };
-        let length = (wave.period / WAVE_STEPS).as_nanos();
-        let step = now.nanos().checked_div(length).unwrap_or(0) % WAVE_STEPS;
-        let angle = (step as f64 + 0.5) * std::f64::consts::TAU / WAVE_STEPS as f64;
+        let length = (wave.period / STEPS_PER_RATE_WAVE).as_nanos();
+        let step = now.nanos().checked_div(length).unwrap_or(0) % STEPS_PER_RATE_WAVE;
+        let angle = (step as f64 + 0.5) * std::f64::consts::TAU / STEPS_PER_RATE_WAVE as f64;
         let factor = 1.0 + wave.amplitude.as_f64() * libm::sin(angle);
         Rate::from_micros((base.micros() as f64 * factor) as u64)
     }

@@ -3,7 +3,7 @@
 use crate::base::Span;
 use crate::world::ids::AppId;
 
-/// What a rule of a webhook matches.
+/// A webhook rule: the operation and resource that it matches.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WebhookRule {
     /// `CREATE`, `UPDATE`, `DELETE`, or `*`.

@@ -35,7 +35,7 @@ impl Store {
                 Ok(())
             }
             Change::RolloutStalls { app, stalls } => {
-                self.change_deployment(*app, |deployment| deployment.stalls = *stalls)
+                self.update_deployment(*app, |deployment| deployment.stalls = *stalls)
             }
             Change::Bind { pod, node } => self.bind_pod(*pod, *node, now),
             Change::PodStatus { pod, phase, ready } => self.set_pod_status(*pod, *phase, *ready, now),
@@ -47,14 +47,14 @@ impl Store {
             Change::CreateSet { app, template } => self.create_replica_set(*app, *template),
             Change::ScaleSet { set, replicas } => self.scale_replica_set(*set, *replicas),
             Change::Scale { app, replicas } => {
-                self.change_deployment(*app, |deployment| deployment.replicas = *replicas)
+                self.update_deployment(*app, |deployment| deployment.replicas = *replicas)
             }
-            Change::NewTemplate { app } => self.change_deployment(*app, |deployment| {
+            Change::NewTemplate { app } => self.update_deployment(*app, |deployment| {
                 deployment.template += 1;
                 deployment.stalls = false;
             }),
             Change::Deliver { app, delivery } => self.apply_progressive_delivery(*app, *delivery),
-            Change::Lease { component, holder, known } => self.change_lease(*component, *holder, *known),
+            Change::Lease { component, holder, known } => self.set_lease_holder(*component, *holder, *known),
             // Node lease renewal times are kept outside this store.
             Change::Renew { .. } => Ok(()),
             Change::RegisterNode { node, version } => {
@@ -62,28 +62,28 @@ impl Store {
                 self.record_change(Touched::Node(*node));
                 Ok(())
             }
-            Change::NodeStatus { node, ready } => self.change_node(*node, |object| object.set_ready(*ready, now)),
-            Change::NodeTaints { node, no_schedule, no_execute } => self.change_node(*node, |object| {
+            Change::NodeStatus { node, ready } => self.update_node(*node, |object| object.set_ready(*ready, now)),
+            Change::NodeTaints { node, no_schedule, no_execute } => self.update_node(*node, |object| {
                 object.no_schedule = *no_schedule;
                 object.no_execute = no_execute.then(|| object.no_execute.unwrap_or(now));
             }),
             Change::Cordon { node, unschedulable } => {
-                self.change_node(*node, |object| object.unschedulable = *unschedulable)
+                self.update_node(*node, |object| object.unschedulable = *unschedulable)
             }
             Change::PreferNoSchedule { node, tainted } => {
-                self.change_node(*node, |object| object.prefer_no_schedule = *tainted)
+                self.update_node(*node, |object| object.prefer_no_schedule = *tainted)
             }
             Change::ExcludeFromBalancers { node, excluded } => {
-                self.change_node(*node, |object| object.excluded_from_balancers = *excluded)
+                self.update_node(*node, |object| object.excluded_from_balancers = *excluded)
             }
             Change::OutOfService { node, tainted } => {
-                self.change_node(*node, |object| object.out_of_service = *tainted)
+                self.update_node(*node, |object| object.out_of_service = *tainted)
             }
-            Change::DeleteNode { node } => self.change_node(*node, |object| object.exists = false),
+            Change::DeleteNode { node } => self.update_node(*node, |object| object.exists = false),
         }
     }
 
-    fn change_deployment(&mut self, app: AppId, change: impl FnOnce(&mut DeploymentObject)) -> Result<(), ApiError> {
+    fn update_deployment(&mut self, app: AppId, change: impl FnOnce(&mut DeploymentObject)) -> Result<(), ApiError> {
         self.deployments.change(app, self.revision, change);
         self.record_change(Touched::Deployment(app));
         Ok(())
@@ -92,19 +92,19 @@ impl Store {
     /// Creates a pod. StatefulSet pod names are unique, so reusing an ordinal fails (AlreadyExists) until the old Pod
     /// object is removed.
     fn create_pod(&mut self, set: SetId, index: Option<u32>, now: Time) -> Result<(), ApiError> {
-        let app = self.sets.now(set).app;
-        if self.app_facts[app].stateful && self.of_app[app].iter().any(|pod| self.index_of(*pod) == index) {
+        let app = self.workload_revisions.now(set).app;
+        if self.workload_infos[app].stateful && self.pods_by_app[app].iter().any(|pod| self.index_of(*pod) == index) {
             return Err(ApiError::Conflict);
         }
         if self.exceeded_quota(app).is_some() {
             return Err(ApiError::Forbidden);
         }
-        let facts = &mut self.app_facts[app];
-        let ordinal = facts.created;
-        facts.created += 1;
-        let id = self.pods.create(set, ordinal, now, self.revision);
-        self.indices.extend(index.map(|index| (id, index)));
-        self.of_app[app].push(id);
+        let facts = &mut self.workload_infos[app];
+        let ordinal = facts.pods_created;
+        facts.pods_created += 1;
+        let id = self.pods.create_pod(set, ordinal, now, self.revision);
+        self.pod_ordinals_or_nodes.extend(index.map(|index| (id, index)));
+        self.pods_by_app[app].push(id);
         self.inherit_predecessor_health(id, app, index);
         self.record_change(Touched::Pod(id));
         Ok(())
@@ -119,8 +119,8 @@ impl Store {
         if object.node.is_some() || object.deleting.is_some() {
             return Err(ApiError::Conflict);
         }
-        self.change_pod(pod, |pod| pod.node = Some(node));
-        push_growing_in_small_steps(&mut self.on_node[node], pod);
+        self.update_pod(pod, |pod| pod.node = Some(node));
+        push_growing_in_small_steps(&mut self.pods_by_node[node], pod);
         self.provision_local_volume(pod, node, now);
         if let Some(volume) = self.volume_of(pod) {
             let zone = self.zones[node];
@@ -133,7 +133,7 @@ impl Store {
         if self.pods.now(pod).gone {
             return Err(ApiError::NotFound);
         }
-        self.change_pod(pod, |pod| {
+        self.update_pod(pod, |pod| {
             pod.phase = phase;
             if pod.ready != ready {
                 pod.ready = ready;
@@ -155,7 +155,7 @@ impl Store {
         if object.node.is_none() || ended || grace.unwrap_or(object.grace).is_zero() {
             return self.remove_pod(pod);
         }
-        self.change_pod(pod, |pod| {
+        self.update_pod(pod, |pod| {
             if let Some(grace) = grace {
                 pod.grace = if pod.deleting.is_some() { pod.grace.min(grace) } else { grace };
             }
@@ -170,26 +170,26 @@ impl Store {
             return Err(ApiError::NotFound);
         }
         let (app, node) = (object.app, object.node);
-        if let Ok(at) = self.of_app[app].binary_search(&pod) {
-            self.of_app[app].remove(at);
+        if let Ok(at) = self.pods_by_app[app].binary_search(&pod) {
+            self.pods_by_app[app].remove(at);
         }
         if let Some(node) = node {
-            let on_node = &mut self.on_node[node];
+            let on_node = &mut self.pods_by_node[node];
             on_node.retain(|other| *other != pod);
             // Free the allocation: a drained node is usually never used again.
             if on_node.is_empty() {
                 *on_node = Vec::new();
             }
         }
-        self.change_pod(pod, |pod| {
+        self.update_pod(pod, |pod| {
             pod.gone = true;
             pod.ready = false;
         });
         Ok(())
     }
 
-    pub(super) fn change_pod(&mut self, pod: PodId, change: impl FnOnce(&mut PodObject)) {
-        self.pods.change(pod, self.revision, change);
+    pub(super) fn update_pod(&mut self, pod: PodId, change: impl FnOnce(&mut PodObject)) {
+        self.pods.update_pod(pod, self.revision, change);
         self.record_change(Touched::Pod(pod));
     }
 
@@ -202,7 +202,8 @@ impl Store {
     }
 
     fn create_replica_set(&mut self, app: crate::world::ids::AppId, template: u32) -> Result<(), ApiError> {
-        let exists = self.deployments.now(app).sets.iter().any(|set| self.sets.now(*set).template == template);
+        let exists =
+            self.deployments.now(app).sets.iter().any(|set| self.workload_revisions.now(*set).template == template);
         if exists {
             return Err(ApiError::Conflict);
         }
@@ -214,7 +215,7 @@ impl Store {
     }
 
     fn scale_replica_set(&mut self, set: SetId, replicas: u32) -> Result<(), ApiError> {
-        self.sets.change(set, self.revision, |set| set.replicas = replicas);
+        self.workload_revisions.change(set, self.revision, |set| set.replicas = replicas);
         self.record_change(Touched::Set(set));
         Ok(())
     }
@@ -238,7 +239,7 @@ impl Store {
             Delivery::Weigh { set, percent } => {
                 self.routes.change(app, at, |route| route.weight = Some((set, percent)));
                 // Touch the endpoints so that their watchers also pick up the new traffic weights.
-                for pod in self.of_app[app].clone() {
+                for pod in self.pods_by_app[app].clone() {
                     self.record_change(Touched::Endpoint(pod));
                 }
             }
@@ -258,23 +259,23 @@ impl Store {
         Ok(())
     }
 
-    fn change_lease(
+    fn set_lease_holder(
         &mut self,
         component: Component,
         holder: Option<(crate::world::ids::MasterId, u32)>,
         expected_revision: Revision,
     ) -> Result<(), ApiError> {
-        if self.lease_since[component as usize] != expected_revision {
+        if self.lease_revisions[component as usize] != expected_revision {
             return Err(ApiError::Conflict);
         }
         self.leases[component as usize].holder = holder;
-        self.lease_since[component as usize] = self.revision;
+        self.lease_revisions[component as usize] = self.revision;
         self.record_change(Touched::Lease(component));
         Ok(())
     }
 
     /// Modifies a Node object. Fails with `NotFound` if it does not exist.
-    fn change_node(&mut self, node: NodeId, change: impl FnOnce(&mut NodeObject)) -> Result<(), ApiError> {
+    fn update_node(&mut self, node: NodeId, change: impl FnOnce(&mut NodeObject)) -> Result<(), ApiError> {
         if !self.nodes.now(node).exists {
             return Err(ApiError::NotFound);
         }

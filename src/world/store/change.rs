@@ -22,45 +22,45 @@ pub enum Change {
     },
     /// Scheduler: gracefully deletes a pod to free capacity for another.
     Preempt {
-        /// The victim.
+        /// The pod to preempt.
         pod: PodId,
         /// The pod that needs the capacity.
         by: PodId,
     },
     /// Attach-detach controller: records that a volume is attached to a node.
     AttachVolume {
-        /// The volume.
+        /// The volume that was attached.
         volume: VolumeId,
-        /// The node.
+        /// The node that the volume was attached to.
         node: NodeId,
     },
     /// Attach-detach controller: records that a volume is detached.
     DetachVolume {
-        /// The volume.
+        /// The volume that was detached.
         volume: VolumeId,
     },
     /// Kubelet: removes a volume from its node's `status.volumesInUse`.
     UnmountVolume {
-        /// The volume.
+        /// The volume that is no longer in use.
         volume: VolumeId,
     },
     /// Deployment controller: sets or clears the condition Progressing=False with reason ProgressDeadlineExceeded.
     RolloutStalls {
-        /// The workload.
+        /// The workload whose Progressing condition changes.
         app: AppId,
         /// Whether the progress deadline is exceeded.
         stalls: bool,
     },
     /// Scheduler: binds a pod to a node.
     Bind {
-        /// The pod.
+        /// The pod to bind.
         pod: PodId,
         /// The node to bind the pod to.
         node: NodeId,
     },
     /// Kubelet or node lifecycle controller: updates a pod's phase and readiness.
     PodStatus {
-        /// The pod.
+        /// The pod whose status is updated.
         pod: PodId,
         /// The pod's new phase.
         phase: Phase,
@@ -69,33 +69,33 @@ pub enum Change {
     },
     /// Any client: deletes a pod gracefully.
     DeletePod {
-        /// The pod.
+        /// The pod to delete.
         pod: PodId,
         /// Overrides the pod's termination grace period, if set.
         grace: Option<Span>,
     },
     /// Kubelet or pod garbage collector: removes the Pod object (a delete with grace period 0).
     RemovePod {
-        /// The pod.
+        /// The Pod object to remove.
         pod: PodId,
     },
     /// Drain tools: evicts a pod through the eviction subresource.
     Evict {
-        /// The pod.
+        /// The pod to evict.
         pod: PodId,
         /// Overrides the pod's termination grace period, if set.
         grace: Option<Span>,
     },
     /// Endpoint controller: updates pods in the EndpointSlices of a workload's Service.
     Endpoints {
-        /// The workload.
+        /// The workload whose EndpointSlices are updated.
         app: AppId,
         /// The changed pods, each with its new endpoint state.
         pods: Vec<(PodId, Endpoint)>,
     },
     /// Disruption controller: updates a PodDisruptionBudget's status.
     BudgetStatus {
-        /// The PodDisruptionBudget.
+        /// The PodDisruptionBudget whose status is updated.
         budget: BudgetId,
         /// `disruptionsAllowed`.
         allowed: u32,
@@ -112,59 +112,59 @@ pub enum Change {
     },
     /// Deployment controller: creates the ReplicaSet for a pod template, with zero replicas.
     CreateSet {
-        /// The workload.
+        /// The workload that owns the new ReplicaSet.
         app: AppId,
         /// The pod template revision.
         template: u32,
     },
     /// Deployment controller: scales a ReplicaSet.
     ScaleSet {
-        /// The ReplicaSet.
+        /// The ReplicaSet to scale.
         set: SetId,
         /// `spec.replicas`.
         replicas: u32,
     },
     /// Autoscaler: sets a Deployment's `spec.replicas`.
     Scale {
-        /// The workload.
+        /// The workload to scale.
         app: AppId,
         /// `spec.replicas`.
         replicas: u32,
     },
     /// `kubectl rollout restart`: creates a new pod template revision.
     NewTemplate {
-        /// The workload.
+        /// The workload to restart.
         app: AppId,
     },
     /// Progressive delivery controller: changes a workload's ReplicaSets, Service or routes.
     Deliver {
-        /// The workload.
+        /// The workload that is being rolled out.
         app: AppId,
         /// The requested change.
         delivery: Delivery,
     },
     /// Kubelet: creates (or takes over) its Node object.
     RegisterNode {
-        /// The node.
+        /// The node to register.
         node: NodeId,
         /// The kubelet's version.
         version: Version,
     },
     /// Kubelet: renews its node lease. Simulated as a write only if a webhook can reject lease updates.
     Renew {
-        /// The node.
+        /// The node whose Lease is renewed.
         node: NodeId,
     },
     /// Kubelet or node lifecycle controller: sets a node's Ready condition.
     NodeStatus {
-        /// The node.
+        /// The node whose Ready condition is set.
         node: NodeId,
         /// The new status of the Ready condition.
         ready: NodeReady,
     },
     /// Node lifecycle controller: sets a node's `not-ready` or `unreachable` taints.
     NodeTaints {
-        /// The node.
+        /// The node whose taints are set.
         node: NodeId,
         /// Whether the node has the NoSchedule taint.
         no_schedule: bool,
@@ -173,35 +173,35 @@ pub enum Change {
     },
     /// Operator: cordons or uncordons a node.
     Cordon {
-        /// The node.
+        /// The node to cordon or uncordon.
         node: NodeId,
         /// The new value of `spec.unschedulable`.
         unschedulable: bool,
     },
     /// Operator: adds or removes the PreferNoSchedule taint that kOps puts on nodes it will replace.
     PreferNoSchedule {
-        /// The node.
+        /// The node to taint or untaint.
         node: NodeId,
         /// True adds the taint, false removes it.
         tainted: bool,
     },
     /// Operator: adds or removes the label that excludes a node from external load balancers.
     ExcludeFromBalancers {
-        /// The node.
+        /// The node to label or unlabel.
         node: NodeId,
         /// True adds the label, false removes it.
         excluded: bool,
     },
     /// Operator: adds or removes the `node.kubernetes.io/out-of-service` taint.
     OutOfService {
-        /// The node.
+        /// The node to taint or untaint.
         node: NodeId,
         /// True adds the taint, false removes it.
         tainted: bool,
     },
     /// Operator, cloud controller: deletes the Node object.
     DeleteNode {
-        /// The node.
+        /// The Node object to delete.
         node: NodeId,
     },
     /// Leader election: acquires or releases a lease.
@@ -219,14 +219,14 @@ pub enum Change {
 /// ReplicaSets, Service or routes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Delivery {
-    /// Creates a ReplicaSet that the Deployment does not own, with zero replicas.
+    /// Creates a ReplicaSet with zero replicas that the Deployment does not own.
     Create {
         /// The pod template revision.
         template: u32,
     },
     /// Scales a ReplicaSet.
     Scale {
-        /// The ReplicaSet.
+        /// The ReplicaSet to scale.
         set: SetId,
         /// `spec.replicas`.
         replicas: u32,
@@ -235,7 +235,7 @@ pub enum Delivery {
     Select(Option<SetId>),
     /// Sets traffic weights: `percent` of requests go to the pods of `set`, and the rest to the workload's other pods.
     Weigh {
-        /// The ReplicaSet.
+        /// The ReplicaSet that receives `percent` of the requests.
         set: SetId,
         /// The ReplicaSet's share of requests, in percent.
         percent: u32,

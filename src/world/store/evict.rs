@@ -17,18 +17,18 @@ const MAX_DISRUPTED_PODS: usize = 2000;
 /// Which evictions bypass PodDisruptionBudgets. This depends on the API server's version.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct PdbBypassRules {
-    pending_passes: bool,
-    unready_passes: bool,
+    pending_pods_bypass: bool,
+    unready_pods_bypass: bool,
     /// `unhealthyPodEvictionPolicy` is honoured.
-    knows_policy: bool,
+    honors_unhealthy_policy: bool,
 }
 
 impl PdbBypassRules {
     pub(super) fn for_version(behaviour: &Behaviour) -> PdbBypassRules {
         PdbBypassRules {
-            pending_passes: behaviour.pending_passes_budgets,
-            unready_passes: behaviour.unready_passes_budgets,
-            knows_policy: behaviour.unhealthy_eviction_policy,
+            pending_pods_bypass: behaviour.pending_passes_budgets,
+            unready_pods_bypass: behaviour.unready_passes_budgets,
+            honors_unhealthy_policy: behaviour.unhealthy_eviction_policy,
         }
     }
 
@@ -36,10 +36,10 @@ impl PdbBypassRules {
     fn bypasses_pdbs(self, pod: &PodObject) -> bool {
         let by_phase = match pod.phase {
             Phase::Succeeded | Phase::Failed => true,
-            Phase::Pending => self.pending_passes,
+            Phase::Pending => self.pending_pods_bypass,
             Phase::Running | Phase::Gated => false,
         };
-        by_phase || self.unready_passes && pod.deleting.is_some()
+        by_phase || self.unready_pods_bypass && pod.deleting.is_some()
     }
 }
 
@@ -49,18 +49,18 @@ impl Store {
         if object.gone {
             return Err(ApiError::NotFound);
         }
-        if !self.evictions.bypasses_pdbs(&object) {
+        if !self.pdb_bypass_rules.bypasses_pdbs(&object) {
             self.check_operator_pdb(pod)?;
         }
-        let budgets = &self.app_facts[object.app].budgets;
-        if self.evictions.bypasses_pdbs(&object) || budgets.is_empty() {
+        let budgets = &self.workload_infos[object.app].pdbs;
+        if self.pdb_bypass_rules.bypasses_pdbs(&object) || budgets.is_empty() {
             return self.delete_pod(pod, grace, now);
         }
         let [budget] = budgets[..] else { return Err(ApiError::SeveralBudgets) };
-        let status = self.budgets.now(budget);
-        if !object.ready && self.evictions.unready_passes {
-            let free = match self.budget_facts[budget].unhealthy {
-                UnhealthyEviction::AlwaysAllow if self.evictions.knows_policy => true,
+        let status = self.pdbs.now(budget);
+        if !object.ready && self.pdb_bypass_rules.unready_pods_bypass {
+            let free = match self.pdb_settings[budget].unhealthy_eviction_policy {
+                UnhealthyEviction::AlwaysAllow if self.pdb_bypass_rules.honors_unhealthy_policy => true,
                 UnhealthyEviction::AlwaysAllow | UnhealthyEviction::IfHealthyBudget => {
                     status.desired > 0 && status.healthy >= status.desired
                 }
@@ -75,7 +75,7 @@ impl Store {
         if status.allowed == 0 {
             return Err(ApiError::TooManyRequests);
         }
-        self.budgets.change(budget, self.revision, |status| {
+        self.pdbs.change(budget, self.revision, |status| {
             status.allowed -= 1;
             status.disrupted.push(Disrupted { pod, at: now });
         });
@@ -87,7 +87,7 @@ impl Store {
         let Change::BudgetStatus { budget, allowed, healthy, desired, expected, disrupted, known } = change else {
             return Err(ApiError::NotFound);
         };
-        if self.budgets.since(*budget) != *known {
+        if self.pdbs.since(*budget) != *known {
             return Err(ApiError::Conflict);
         }
         let status = BudgetObject {
@@ -97,7 +97,7 @@ impl Store {
             expected: *expected,
             disrupted: disrupted.clone(),
         };
-        self.budgets.change(*budget, self.revision, |current| *current = status);
+        self.pdbs.change(*budget, self.revision, |current| *current = status);
         self.record_change(Touched::Budget(*budget));
         Ok(())
     }
@@ -202,7 +202,7 @@ mod tests {
     fn up_to_1_19_evicting_an_unready_pod_needs_an_allowed_disruption() {
         for (minor, answer) in [(19, Err(ApiError::TooManyRequests)), (20, Ok(()))] {
             let (mut store, pod) = store_with_pdbs(&[UnhealthyEviction::IfHealthyBudget], 0, false);
-            store.budgets.change(BudgetId(0), Revision(9), |status| status.healthy = 1);
+            store.pdbs.change(BudgetId(0), Revision(9), |status| status.healthy = 1);
             store.evicts_as(&behaviour_of_minor(minor));
             assert_eq!(evict(&mut store, pod), answer, "1.{minor}");
         }

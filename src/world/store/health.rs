@@ -12,14 +12,16 @@ use crate::world::spec::{PodHealth, Quota};
 pub(super) struct UnhealthyPod {
     pod: PodId,
     /// The index of the original unhealthy pod among the pods that the scenario lists for its workload.
-    listed: usize,
+    initial_pod_index: usize,
 }
 
 impl Store {
     /// Whether this pod becomes Ready, stays unready or never starts once it is scheduled.
     pub(crate) fn pod_health(&self, pod: PodId) -> PodHealth {
-        match self.unhealthy.binary_search_by_key(&pod, |unhealthy| unhealthy.pod) {
-            Ok(at) => self.layout.workload(self.pods.app(pod)).pods[self.unhealthy[at].listed].health,
+        match self.unhealthy_pods.binary_search_by_key(&pod, |unhealthy| unhealthy.pod) {
+            Ok(at) => {
+                self.layout.workload_layout(self.pods.app(pod)).pods[self.unhealthy_pods[at].initial_pod_index].health
+            }
             Err(_) => PodHealth::Ready,
         }
     }
@@ -27,12 +29,12 @@ impl Store {
     /// Marks a new pod as unhealthy if it takes the place of an unhealthy one. If no scheduled pod of the workload was
     /// healthy at the start, the cause is assumed to be in the pod template, so every new pod is unhealthy.
     pub(super) fn inherit_predecessor_health(&mut self, pod: PodId, app: AppId, ordinal: Option<u32>) {
-        let initial = &self.layout.workload(app).pods;
+        let initial = &self.layout.workload_layout(app).pods;
         let mut unhealthy = (0..initial.len()).filter(|at| initial[*at].health != PodHealth::Ready).peekable();
         let Some(&first) = unhealthy.peek() else { return };
         let is_held = |listed: usize| {
-            let holds = |other: &UnhealthyPod| other.listed == listed && self.pods.app(other.pod) == app;
-            self.unhealthy.iter().any(|other| holds(other) && self.pods.now(other.pod).is_live())
+            let holds = |other: &UnhealthyPod| other.initial_pod_index == listed && self.pods.app(other.pod) == app;
+            self.unhealthy_pods.iter().any(|other| holds(other) && self.pods.now(other.pod).is_live())
         };
         let vacant = match ordinal {
             Some(ordinal) => unhealthy.find(|listed| *listed == ordinal as usize),
@@ -40,7 +42,7 @@ impl Store {
         };
         let none_healthy = initial.iter().all(|pod| pod.is_pending || pod.health != PodHealth::Ready);
         if let Some(listed) = vacant.or(none_healthy.then_some(first)) {
-            self.unhealthy.push(UnhealthyPod { pod, listed });
+            self.unhealthy_pods.push(UnhealthyPod { pod, initial_pod_index: listed });
         }
     }
 
@@ -48,20 +50,20 @@ impl Store {
     pub(crate) fn mark_never_starting(&mut self, pod: PodId, initial_pod_index: usize) {
         let app = self.pods.app(pod);
         Arc::make_mut(&mut self.layout).apps[app.index()].pods[initial_pod_index].health = PodHealth::NotStarting;
-        match self.unhealthy.binary_search_by_key(&pod, |unhealthy| unhealthy.pod) {
-            Ok(at) => self.unhealthy[at].listed = initial_pod_index,
-            Err(at) => self.unhealthy.insert(at, UnhealthyPod { pod, listed: initial_pod_index }),
+        match self.unhealthy_pods.binary_search_by_key(&pod, |unhealthy| unhealthy.pod) {
+            Ok(at) => self.unhealthy_pods[at].initial_pod_index = initial_pod_index,
+            Err(at) => self.unhealthy_pods.insert(at, UnhealthyPod { pod, initial_pod_index }),
         }
     }
 
     /// The quota that one more pod of this workload would exceed. Terminating pods still count, and the pods that the
     /// scenario lists were admitted earlier. Source: kubernetes `pkg/quota/v1/evaluator/core/pods.go`, `QuotaV1Pod`.
     pub(crate) fn exceeded_quota(&self, app: AppId) -> Option<&Quota> {
-        if (self.app_facts[app].created as usize) < self.layout.workload(app).pods.len() {
+        if (self.workload_infos[app].pods_created as usize) < self.layout.workload_layout(app).pods.len() {
             return None;
         }
         self.layout.quotas.iter().find(|quota| {
-            let pods = |other: AppId| self.of_app[other].len() as u64 + u64::from(other == app);
+            let pods = |other: AppId| self.pods_by_app[other].len() as u64 + u64::from(other == app);
             let used = || quota.per_pod.iter().map(|(other, each)| pods(*other).saturating_mul(*each));
             quota.per_pod.iter().any(|(other, each)| *other == app && *each > 0)
                 && used().fold(0, u64::saturating_add) > quota.hard

@@ -15,7 +15,7 @@ pub(super) fn revision_as_u32(revision: Revision) -> u32 {
 }
 
 /// Sentinel for "no older version".
-pub(super) const NO_OLDER: u32 = u32::MAX;
+pub(super) const NO_OLDER_VERSION: u32 = u32::MAX;
 
 /// All objects of one kind, with the recent versions that a lagging watcher may still read.
 ///
@@ -24,55 +24,63 @@ pub(super) const NO_OLDER: u32 = u32::MAX;
 #[derive(Clone, Debug)]
 pub struct Versions<I, T> {
     current: IdVec<I, CurrentVersion<T>>,
-    old: VecDeque<OldVersion<T>>,
+    undo_log: VecDeque<OldVersion<T>>,
     /// Number of entries dropped from the front of the undo log `old`.
-    dropped: u32,
+    dropped_undo_entries: u32,
 }
 
 #[derive(Clone, Debug)]
 struct CurrentVersion<T> {
     value: T,
     /// The revision that wrote this value.
-    since: u32,
-    older: u32,
+    written_revision: u32,
+    previous_index: u32,
 }
 
 #[derive(Clone, Debug)]
 struct OldVersion<T> {
     value: T,
-    since: u32,
-    older: u32,
+    written_revision: u32,
+    previous_index: u32,
 }
 
 /// Number of old versions kept per object kind. A watcher that lags further must relist, as with the API server's
 /// bounded watch cache (kube-apiserver `cacher.go`).
-pub(super) const HISTORY_WINDOW: usize = 16_384;
+pub(super) const MAX_RETAINED_OLD_VERSIONS: usize = 16_384;
 
 impl<I: Id, T: Clone> Versions<I, T> {
     /// Creates an empty collection.
     pub fn new() -> Self {
-        Versions { current: IdVec::new(), old: VecDeque::new(), dropped: 0 }
+        Versions { current: IdVec::new(), undo_log: VecDeque::new(), dropped_undo_entries: 0 }
     }
     /// Adds an object that exists from revision `at`.
     pub fn create(&mut self, value: T, at: Revision) -> I {
-        self.current.push(CurrentVersion { value, since: revision_as_u32(at), older: NO_OLDER })
+        self.current.push(CurrentVersion {
+            value,
+            written_revision: revision_as_u32(at),
+            previous_index: NO_OLDER_VERSION,
+        })
     }
     /// Changes an object at revision `at`. Its old value stays readable at earlier revisions.
     pub fn change(&mut self, id: I, at: Revision, change: impl FnOnce(&mut T)) {
         let slot = &mut self.current[id];
-        if slot.since < revision_as_u32(at) {
-            if self.old.len() == HISTORY_WINDOW {
-                self.old.pop_front();
-                self.dropped += 1;
+        if slot.written_revision < revision_as_u32(at) {
+            if self.undo_log.len() == MAX_RETAINED_OLD_VERSIONS {
+                self.undo_log.pop_front();
+                self.dropped_undo_entries += 1;
             }
-            let position = self.dropped + self.old.len() as u32;
+            let position = self.dropped_undo_entries + self.undo_log.len() as u32;
             push_to_bounded_queue(
-                &mut self.old,
-                HISTORY_WINDOW,
-                OldVersion { value: slot.value.clone(), since: slot.since, older: slot.older },
+                &mut self.undo_log,
+                MAX_RETAINED_OLD_VERSIONS,
+                OldVersion {
+                    value: slot.value.clone(),
+                    written_revision: slot.written_revision,
+                    previous_index: slot.previous_index,
+                },
             );
-            slot.older = position;
-            slot.since = revision_as_u32(at);
+            slot.previous_index = position;
+            slot.written_revision = revision_as_u32(at);
         }
         change(&mut slot.value);
     }
@@ -82,21 +90,21 @@ impl<I: Id, T: Clone> Versions<I, T> {
     }
     /// The revision that wrote the object's latest value.
     pub fn since(&self, id: I) -> Revision {
-        Revision(self.current[id].since.into())
+        Revision(self.current[id].written_revision.into())
     }
     /// The object's value as of revision `cursor`, or `None` if it did not exist yet.
     pub fn at(&self, id: I, cursor: Revision) -> Option<&T> {
         let slot = &self.current[id];
-        if slot.since <= revision_as_u32(cursor) {
+        if slot.written_revision <= revision_as_u32(cursor) {
             return Some(&slot.value);
         }
-        let mut position = slot.older;
-        while position != NO_OLDER && position >= self.dropped {
-            let old = &self.old[(position - self.dropped) as usize];
-            if old.since <= revision_as_u32(cursor) {
+        let mut position = slot.previous_index;
+        while position != NO_OLDER_VERSION && position >= self.dropped_undo_entries {
+            let old = &self.undo_log[(position - self.dropped_undo_entries) as usize];
+            if old.written_revision <= revision_as_u32(cursor) {
                 return Some(&old.value);
             }
-            position = old.older;
+            position = old.previous_index;
         }
         None
     }

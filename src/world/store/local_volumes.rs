@@ -37,13 +37,13 @@ impl Store {
     /// The local volume that a pod uses, if it has been provisioned.
     pub fn local_volume(&self, pod: PodId) -> Option<LocalVolume> {
         let (app, index) = self.local_volume_index(pod);
-        self.local[app].get(index).copied().flatten()
+        self.local_volumes[app].get(index).copied().flatten()
     }
 
     /// Provisions a pod's local volume on `node`, unless the pod needs none or the volume already exists.
     pub(super) fn provision_local_volume(&mut self, pod: PodId, node: NodeId, now: Time) {
         let (app, index) = self.local_volume_index(pod);
-        if let Some(volume) = self.local[app].get_mut(index) {
+        if let Some(volume) = self.local_volumes[app].get_mut(index) {
             volume.get_or_insert(LocalVolume { node, made: now });
         }
     }
@@ -51,7 +51,7 @@ impl Store {
     fn local_volume_index(&self, pod: PodId) -> (AppId, usize) {
         let app = self.pods.app(pod);
         // Skip the ordinal lookup unless there are several volumes. Most workloads have none.
-        let index = if self.local[app].len() > 1 { self.index_of(pod).unwrap_or(0) } else { 0 };
+        let index = if self.local_volumes[app].len() > 1 { self.index_of(pod).unwrap_or(0) } else { 0 };
         (app, index as usize)
     }
 }

@@ -10,87 +10,91 @@ use crate::world::ids::{NodeId, PodId};
 
 /// Number of log entries kept. It must not exceed the number of old object versions kept, so that a watcher that can
 /// resume can also read every version it missed.
-const LOG_WINDOW: usize = super::history::HISTORY_WINDOW;
+const MAX_CHANGE_LOG_ENTRIES: usize = super::history::MAX_RETAINED_OLD_VERSIONS;
 
 /// A bounded log of the objects that each store revision modified, oldest first.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ChangeLog {
     entries: VecDeque<LogEntry>,
     /// Number of entries dropped from the front.
-    dropped: u32,
+    dropped_entries: u32,
     /// The newest revision that has had entries dropped.
-    forgotten: Revision,
+    last_dropped_revision: Revision,
     /// The revision of the last compaction. Watchers at an earlier revision must relist.
-    compacted: Revision,
+    compacted_revision: Revision,
     /// The newest entry for each node or its pods. Entries are chained per node because a kubelet watches only these.
-    of_node: IdVec<NodeId, EntryRef>,
+    newest_by_node: IdVec<NodeId, LogEntryRef>,
     /// A separate (revision, pod) log of endpoint changes, which are all that kube-proxy watches.
-    endpoints: VecDeque<(u32, PodId)>,
+    endpoint_changes: VecDeque<(u32, PodId)>,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct LogEntry {
     revision: u32,
-    touched: Touched,
+    modified_object: Touched,
     /// The previous entry for the same node.
-    older: EntryRef,
+    previous_for_node: LogEntryRef,
 }
 
 /// A reference to a log entry, used to chain the entries of one node.
 #[derive(Clone, Copy, Debug)]
-struct EntryRef {
-    place: u32,
+struct LogEntryRef {
+    position: u32,
     revision: u32,
 }
 
-impl EntryRef {
+impl LogEntryRef {
     /// Sentinel for "no entry".
-    const NONE: EntryRef = EntryRef { place: u32::MAX, revision: 0 };
+    const NONE: LogEntryRef = LogEntryRef { position: u32::MAX, revision: 0 };
 }
 
 impl ChangeLog {
     /// Creates an empty log that starts at revision `begin`.
     pub(super) fn new(begin: Revision) -> ChangeLog {
-        ChangeLog { forgotten: begin, ..ChangeLog::default() }
+        ChangeLog { last_dropped_revision: begin, ..ChangeLog::default() }
     }
 
     /// Starts an empty list of log entries for a new node.
     pub(super) fn add_node(&mut self) {
-        self.of_node.push(EntryRef::NONE);
+        self.newest_by_node.push(LogEntryRef::NONE);
     }
 
     /// Records that `revision` modified an object. `node` is the node whose kubelet watches that object.
-    pub(super) fn push(&mut self, revision: Revision, touched: Touched, node: Option<NodeId>) {
+    pub(super) fn push(&mut self, revision: Revision, modified_object: Touched, node: Option<NodeId>) {
         let revision = revision_as_u32(revision);
-        if let Touched::Endpoint(pod) = touched {
-            if self.endpoints.len() == LOG_WINDOW {
-                self.endpoints.pop_front();
+        if let Touched::Endpoint(pod) = modified_object {
+            if self.endpoint_changes.len() == MAX_CHANGE_LOG_ENTRIES {
+                self.endpoint_changes.pop_front();
             }
-            push_to_bounded_queue(&mut self.endpoints, LOG_WINDOW, (revision, pod));
+            push_to_bounded_queue(&mut self.endpoint_changes, MAX_CHANGE_LOG_ENTRIES, (revision, pod));
         }
-        if self.entries.len() == LOG_WINDOW
+        if self.entries.len() == MAX_CHANGE_LOG_ENTRIES
             && let Some(entry) = self.entries.pop_front()
         {
-            self.dropped += 1;
-            self.forgotten = Revision(entry.revision.into());
+            self.dropped_entries += 1;
+            self.last_dropped_revision = Revision(entry.revision.into());
         }
-        let place = self.dropped + self.entries.len() as u32;
-        let newest = EntryRef { place, revision };
-        let older = node.map_or(EntryRef::NONE, |node| std::mem::replace(&mut self.of_node[node], newest));
-        push_to_bounded_queue(&mut self.entries, LOG_WINDOW, LogEntry { revision, touched, older });
+        let place = self.dropped_entries + self.entries.len() as u32;
+        let newest = LogEntryRef { position: place, revision };
+        let older = node.map_or(LogEntryRef::NONE, |node| std::mem::replace(&mut self.newest_by_node[node], newest));
+        push_to_bounded_queue(
+            &mut self.entries,
+            MAX_CHANGE_LOG_ENTRIES,
+            LogEntry { revision, modified_object, previous_for_node: older },
+        );
     }
 
     /// Drops all entries up to `revision`, so that no watch can resume from an earlier one.
     pub(super) fn compact(&mut self, revision: Revision) {
-        self.dropped += self.entries.len() as u32;
-        (self.forgotten, self.compacted) = (revision, revision);
+        self.dropped_entries += self.entries.len() as u32;
+        (self.last_dropped_revision, self.compacted_revision) = (revision, revision);
         self.entries.clear();
-        self.endpoints.clear();
+        self.endpoint_changes.clear();
     }
 
     /// Whether a watcher at `from` can resume.
     pub(super) fn can_resume_from(&self, from: Revision) -> bool {
-        from >= self.forgotten
+        from >= self.last_dropped_revision
     }
 
     /// The objects modified after `from`, up to and including `to`.
@@ -98,24 +102,24 @@ impl ChangeLog {
     pub(super) fn changes_between(&self, from: Revision, to: Revision) -> impl Iterator<Item = Touched> + '_ {
         let (from, to) = (revision_as_u32(from), revision_as_u32(to));
         let later = suffix_where(&self.entries, move |entry| entry.revision > from);
-        later.take_while(move |entry| entry.revision <= to).map(|entry| entry.touched)
+        later.take_while(move |entry| entry.revision <= to).map(|entry| entry.modified_object)
     }
 
     /// The changes to one node and its pods after `from`, up to and including `to`. However old `from` is, returns
     /// `None` only if the log was compacted since or one of those entries was dropped.
     pub(super) fn node_changes_between(&self, node: NodeId, from: Revision, to: Revision) -> Option<Vec<Touched>> {
-        if from < self.compacted {
+        if from < self.compacted_revision {
             return None;
         }
         let (from, to) = (revision_as_u32(from), revision_as_u32(to));
         let mut found = Vec::new();
-        let mut link = self.of_node[node];
+        let mut link = self.newest_by_node[node];
         while link.revision > from {
-            let entry = self.entries.get(link.place.checked_sub(self.dropped)? as usize)?;
+            let entry = self.entries.get(link.position.checked_sub(self.dropped_entries)? as usize)?;
             if entry.revision <= to {
-                found.push(entry.touched);
+                found.push(entry.modified_object);
             }
-            link = entry.older;
+            link = entry.previous_for_node;
         }
         found.reverse();
         Some(found)
@@ -124,7 +128,7 @@ impl ChangeLog {
     /// Pods whose endpoint changed after `from`, up to and including `to`. May contain duplicates.
     pub(super) fn endpoint_changes_between(&self, from: Revision, to: Revision) -> impl Iterator<Item = PodId> + '_ {
         let (from, to) = (revision_as_u32(from), revision_as_u32(to));
-        let later = suffix_where(&self.endpoints, move |(revision, _)| *revision > from);
+        let later = suffix_where(&self.endpoint_changes, move |(revision, _)| *revision > from);
         later.take_while(move |(revision, _)| *revision <= to).map(|(_, pod)| *pod)
     }
 }
@@ -150,7 +154,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_entries_of_one_node_are_returned_oldest_first() {
+    fn the_change_log_returns_the_entries_of_one_node_oldest_first() {
         let mut log = ChangeLog::new(Revision(1));
         (0..2).for_each(|_| log.add_node());
         let pods: Vec<Touched> = (0..4).map(|pod| Touched::Pod(PodId(pod))).collect();
@@ -171,11 +175,11 @@ mod tests {
     }
 
     #[test]
-    fn entries_older_than_the_window_are_dropped() {
+    fn the_change_log_drops_its_oldest_entries_when_full() {
         let mut log = ChangeLog::new(Revision(1));
         (0..2).for_each(|_| log.add_node());
         log.push(Revision(1), Touched::Node(NodeId(1)), Some(NodeId(1)));
-        for revision in 2..LOG_WINDOW as u64 + 12 {
+        for revision in 2..MAX_CHANGE_LOG_ENTRIES as u64 + 12 {
             log.push(Revision(revision), Touched::Node(NodeId(0)), Some(NodeId(0)));
         }
         assert!(!log.can_resume_from(Revision(10)) && log.can_resume_from(Revision(11)));
@@ -184,7 +188,7 @@ mod tests {
         };
         assert_eq!(
             (on(0, 11), log.changes_between(Revision(11), Revision(u64::MAX)).count()),
-            (Some(LOG_WINDOW), LOG_WINDOW)
+            (Some(MAX_CHANGE_LOG_ENTRIES), MAX_CHANGE_LOG_ENTRIES)
         );
         assert_eq!((on(0, 10), on(1, 1), on(1, 0)), (None, Some(0), None), "a quiet node has missed nothing");
     }

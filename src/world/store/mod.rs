@@ -53,20 +53,19 @@ pub enum Touched {
 /// Per-workload data needed to admit writes.
 #[derive(Clone, Debug)]
 struct WorkloadInfo {
-    /// Whether the workload is a StatefulSet.
     stateful: bool,
     /// The id of the workload's first volume. The others have consecutive ids.
-    volumes: Option<VolumeId>,
+    first_volume: Option<VolumeId>,
     /// The PodDisruptionBudgets that select the workload's pods.
-    budgets: Arc<[BudgetId]>,
+    pdbs: Arc<[BudgetId]>,
     /// Number of pods ever created for the workload.
-    created: u32,
+    pods_created: u32,
 }
 
 /// Immutable PodDisruptionBudget settings needed to admit evictions.
 #[derive(Clone, Copy, Debug)]
 struct PdbSettings {
-    unhealthy: crate::world::spec::UnhealthyEviction,
+    unhealthy_eviction_policy: crate::world::spec::UnhealthyEviction,
 }
 
 /// All API objects of the simulated cluster.
@@ -78,34 +77,34 @@ pub struct Store {
     pods: Pods,
     /// Node objects, indexed by instance.
     nodes: CopyOnWrite<Versions<NodeId, NodeObject>>,
-    budgets: Versions<BudgetId, BudgetObject>,
-    sets: CopyOnWrite<Versions<SetId, SetObject>>,
+    pdbs: Versions<BudgetId, BudgetObject>,
+    workload_revisions: CopyOnWrite<Versions<SetId, SetObject>>,
     deployments: CopyOnWrite<Versions<AppId, DeploymentObject>>,
     /// The selector and traffic weights of each workload's Service.
     routes: CopyOnWrite<Versions<AppId, RouteObject>>,
     leases: [LeaseObject; 2],
-    lease_since: [Revision; 2],
+    lease_revisions: [Revision; 2],
     /// Volumes are not versioned: there are few, and their watchers are notified of each change and read the latest
     /// state.
     volumes: IdVec<VolumeId, VolumeObject>,
     /// Local volumes, by workload.
-    local: IdVec<AppId, Vec<Option<LocalVolume>>>,
+    local_volumes: IdVec<AppId, Vec<Option<LocalVolume>>>,
     /// Each node's zone.
     zones: CopyOnWrite<IdVec<NodeId, ZoneId>>,
     /// The ordinal of each StatefulSet pod and the node id of each DaemonSet pod, in order of creation.
-    indices: Vec<(PodId, u32)>,
+    pod_ordinals_or_nodes: Vec<(PodId, u32)>,
     /// Existing pods by workload, in order of creation.
-    of_app: IdVec<AppId, Vec<PodId>>,
+    pods_by_app: IdVec<AppId, Vec<PodId>>,
     /// Existing pods by node.
-    on_node: IdVec<NodeId, Vec<PodId>>,
-    app_facts: IdVec<AppId, WorkloadInfo>,
-    budget_facts: IdVec<BudgetId, PdbSettings>,
+    pods_by_node: IdVec<NodeId, Vec<PodId>>,
+    workload_infos: IdVec<AppId, WorkloadInfo>,
+    pdb_settings: IdVec<BudgetId, PdbSettings>,
     /// Eviction rules of the API server version that handles the current request.
-    evictions: evict::PdbBypassRules,
+    pdb_bypass_rules: evict::PdbBypassRules,
     /// Node labels and taints, scheduling constraints and quotas.
     layout: Arc<ClusterLayout>,
     /// Pods that never become Ready, in order of creation.
-    unhealthy: Vec<health::UnhealthyPod>,
+    unhealthy_pods: Vec<health::UnhealthyPod>,
     /// What operators have published about each replicated application.
     applications: Vec<ApplicationStatus>,
 }
@@ -120,26 +119,26 @@ impl Store {
         let mut store = Store {
             applications: vec![ApplicationStatus::default(); layout.operators.applications.len()],
             layout,
-            unhealthy: Vec::new(),
+            unhealthy_pods: Vec::new(),
             revision: Revision(1),
             log: ChangeLog::new(Revision(1)),
             pods: Pods::default(),
             nodes: CopyOnWrite::default(),
-            budgets: Versions::new(),
-            sets: CopyOnWrite::default(),
+            pdbs: Versions::new(),
+            workload_revisions: CopyOnWrite::default(),
             deployments: CopyOnWrite::default(),
             routes: CopyOnWrite::default(),
             leases: [LeaseObject::default(); 2],
-            lease_since: [Revision(1); 2],
+            lease_revisions: [Revision(1); 2],
             volumes: IdVec::new(),
-            local: spec.apps.iter().map(local_volumes::unprovisioned_volumes).collect(),
+            local_volumes: spec.apps.iter().map(local_volumes::unprovisioned_volumes).collect(),
             zones: CopyOnWrite::default(),
-            indices: Vec::new(),
-            of_app: IdVec::new(),
-            on_node: IdVec::new(),
-            app_facts: IdVec::new(),
-            budget_facts: IdVec::new(),
-            evictions: evict::PdbBypassRules::for_version(&Behaviour::of(spec.control_plane.from)),
+            pod_ordinals_or_nodes: Vec::new(),
+            pods_by_app: IdVec::new(),
+            pods_by_node: IdVec::new(),
+            workload_infos: IdVec::new(),
+            pdb_settings: IdVec::new(),
+            pdb_bypass_rules: evict::PdbBypassRules::for_version(&Behaviour::of(spec.control_plane.from)),
         };
         let mut budgets_of: IdVec<AppId, Vec<BudgetId>> = spec.apps.ids().map(|_| Vec::new()).collect();
         for (index, budget) in spec.budgets.iter().enumerate() {
@@ -153,17 +152,17 @@ impl Store {
             let deployment = DeploymentObject { replicas: asked.replicas, template: 0, sets: vec![set], stalls: false };
             store.deployments.create(deployment, Revision(1));
             store.routes.create(RouteObject::default(), Revision(1));
-            store.of_app.push(Vec::new());
+            store.pods_by_app.push(Vec::new());
             let budgets = budgets_of[app].as_slice().into();
             let stateful = asked.is_stateful();
             let of_zone = asked.volume.filter(|volume| !volume.on_node);
             let count = of_zone.map_or(0, |_| if stateful { asked.replicas } else { 1 });
             let volumes = (0..count).map(|_| store.volumes.push(VolumeObject::default())).min();
-            store.app_facts.push(WorkloadInfo { stateful, volumes, budgets, created: 0 });
+            store.workload_infos.push(WorkloadInfo { stateful, first_volume: volumes, pdbs: budgets, pods_created: 0 });
         }
         for budget in &spec.budgets {
-            store.budgets.create(BudgetObject::default(), Revision(1));
-            store.budget_facts.push(PdbSettings { unhealthy: budget.unhealthy });
+            store.pdbs.create(BudgetObject::default(), Revision(1));
+            store.pdb_settings.push(PdbSettings { unhealthy_eviction_policy: budget.unhealthy });
         }
         store
     }
@@ -172,8 +171,8 @@ impl Store {
         &self.layout
     }
     /// Whether the labels and taints of a node in this pool allow a workload's pods.
-    pub(crate) fn node_allows(&self, spec: &Spec, app: AppId, node: NodeId, pool: Option<PoolId>) -> bool {
-        self.layout.node_allows(spec, app, NodeLocation { node: Some(node), pool, zone: self.zones[node] })
+    pub(crate) fn node_allows_workload(&self, spec: &Spec, app: AppId, node: NodeId, pool: Option<PoolId>) -> bool {
+        self.layout.node_allows_workload(spec, app, NodeLocation { node: Some(node), pool, zone: self.zones[node] })
     }
     /// The newest revision.
     pub fn revision(&self) -> Revision {
@@ -189,11 +188,11 @@ impl Store {
     }
     /// The status of all PodDisruptionBudgets.
     pub fn budgets(&self) -> &Versions<BudgetId, BudgetObject> {
-        &self.budgets
+        &self.pdbs
     }
     /// All ReplicaSets.
     pub fn sets(&self) -> &Versions<SetId, SetObject> {
-        &self.sets
+        &self.workload_revisions
     }
     /// All Deployments, StatefulSets and DaemonSets.
     pub fn deployments(&self) -> &Versions<AppId, DeploymentObject> {
@@ -206,26 +205,30 @@ impl Store {
     /// The newest ReplicaSet of a workload that its Deployment does not own, such as a canary.
     pub fn set_beside(&self, app: AppId) -> Option<SetId> {
         let own = &self.deployments.now(app).sets;
-        self.sets.ids().rev().find(|set| self.sets.now(*set).app == app && !own.contains(set))
+        self.workload_revisions
+            .ids()
+            .rev()
+            .find(|set| self.workload_revisions.now(*set).app == app && !own.contains(set))
     }
     /// A leader-election lease and the revision that last changed its holder.
     pub fn lease(&self, component: Component) -> (LeaseObject, Revision) {
-        (self.leases[component as usize], self.lease_since[component as usize])
+        (self.leases[component as usize], self.lease_revisions[component as usize])
     }
     /// A workload's existing pods, including terminating ones, in order of creation.
     pub fn pods_of(&self, app: AppId) -> &[PodId] {
-        &self.of_app[app]
+        &self.pods_by_app[app]
     }
     /// The volume that a pod needs attached.
     pub fn volume_of(&self, pod: PodId) -> Option<VolumeId> {
-        let first = self.app_facts[self.pods.app(pod)].volumes?;
+        let first = self.workload_infos[self.pods.app(pod)].first_volume?;
         let volume = VolumeId(first.0 + self.index_of(pod).unwrap_or(0));
         self.volumes.get(volume).map(|_| volume)
     }
     /// Whether `volume` belongs to this workload.
     pub fn is_volume_of(&self, app: AppId, volume: VolumeId) -> bool {
-        let next = || self.app_facts.iter().filter_map(|facts| facts.volumes).filter(|first| *first <= volume).max();
-        self.app_facts[app].volumes.is_some_and(|first| Some(first) == next())
+        let next =
+            || self.workload_infos.iter().filter_map(|facts| facts.first_volume).filter(|first| *first <= volume).max();
+        self.workload_infos[app].first_volume.is_some_and(|first| Some(first) == next())
     }
     /// The current state of a volume.
     pub fn volume(&self, volume: VolumeId) -> &VolumeObject {
@@ -241,8 +244,8 @@ impl Store {
     }
     /// A StatefulSet pod's ordinal or a DaemonSet pod's node id. `None` for other pods.
     pub fn index_of(&self, pod: PodId) -> Option<u32> {
-        let place = self.indices.binary_search_by_key(&pod, |(pod, _)| *pod).ok()?;
-        self.indices.get(place).map(|(_, index)| *index)
+        let place = self.pod_ordinals_or_nodes.binary_search_by_key(&pod, |(pod, _)| *pod).ok()?;
+        self.pod_ordinals_or_nodes.get(place).map(|(_, index)| *index)
     }
     /// The node that a DaemonSet's pod is for.
     pub fn daemon_node(&self, pod: PodId, spec: &Spec) -> Option<NodeId> {
@@ -258,11 +261,11 @@ impl Store {
     }
     /// The existing pods bound to a node, including terminating ones.
     pub fn pods_on(&self, node: NodeId) -> &[PodId] {
-        &self.on_node[node]
+        &self.pods_by_node[node]
     }
     /// The PodDisruptionBudgets that select a workload's pods.
     pub fn budgets_of(&self, app: AppId) -> &[BudgetId] {
-        &self.app_facts[app].budgets
+        &self.workload_infos[app].pdbs
     }
     /// Whether a watch can resume from revision `from`. If not, the watcher must relist.
     pub fn reaches_back(&self, from: Revision) -> bool {
@@ -289,7 +292,7 @@ impl Store {
 
     /// Applies the eviction rules of this API server version to subsequent evictions.
     pub fn evicts_as(&mut self, behaviour: &Behaviour) {
-        self.evictions = evict::PdbBypassRules::for_version(behaviour);
+        self.pdb_bypass_rules = evict::PdbBypassRules::for_version(behaviour);
     }
 
     /// The changes to a node and its pods after `from`, up to and including `to`, oldest first. Returns `None` only if
@@ -301,7 +304,7 @@ impl Store {
     /// Reserves an entry for an instance that may register as a Node later. An instance and its Node object have the
     /// same id.
     pub fn add_machine(&mut self, node: NodeObject) -> NodeId {
-        self.on_node.push(Vec::new());
+        self.pods_by_node.push(Vec::new());
         self.log.add_node();
         self.zones.push(ZoneId(0));
         self.nodes.create(node, self.revision)
@@ -318,19 +321,19 @@ impl Store {
         self.revision.0 += 1;
         let at = self.revision;
         for set in self.deployments.now(app).sets.clone() {
-            let replicas = if then.sets.contains(&set) { saved.sets.now(set).replicas } else { 0 };
-            self.sets.change(set, at, |object| object.replicas = replicas);
+            let replicas = if then.sets.contains(&set) { saved.workload_revisions.now(set).replicas } else { 0 };
+            self.workload_revisions.change(set, at, |object| object.replicas = replicas);
         }
         self.deployments.change(app, at, |object| *object = then);
     }
 
     fn add_replica_set(&mut self, set: SetObject) -> SetId {
         self.pods.add_replica_set(set.app);
-        self.sets.create(set, self.revision)
+        self.workload_revisions.create(set, self.revision)
     }
 
-    fn record_change(&mut self, touched: Touched) {
-        let node = match touched {
+    fn record_change(&mut self, modified_object: Touched) {
+        let node = match modified_object {
             Touched::Pod(pod) => self.pods.now(pod).node,
             Touched::Node(node) => Some(node),
             Touched::Volume(volume) => self.volumes[volume].attached,
@@ -340,7 +343,7 @@ impl Store {
             | Touched::Deployment(_)
             | Touched::Lease(_) => None,
         };
-        self.log.push(self.revision, touched, node);
+        self.log.push(self.revision, modified_object, node);
     }
 }
 
@@ -353,7 +356,7 @@ mod tests {
     #[test]
     fn a_write_larger_than_the_change_log_still_reports_modified_objects() {
         let mut store = Store::new(&small_spec());
-        for _ in 0..=history::HISTORY_WINDOW {
+        for _ in 0..=history::MAX_RETAINED_OLD_VERSIONS {
             store.apply(&Change::CreatePod { set: SetId(0) }, Time::ZERO).unwrap();
         }
         let (before, pods) = (store.revision(), store.pods().ids().map(|pod| (pod, Endpoint::Ready)).collect());

@@ -6,9 +6,9 @@ use crate::world::ids::{AppId, MasterId, NodeId, PodId, SetId, ZoneId};
 /// `status.phase` of a pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
-    /// Accepted, not yet running.
+    /// The pod has been accepted but is not running yet.
     Pending,
-    /// Bound, containers created.
+    /// The pod is bound to a node and its containers have been created.
     Running,
     /// Running with all containers ready, but a readiness gate keeps the pod from being Ready.
     Gated,
@@ -35,7 +35,7 @@ pub struct PodObject {
     pub ready: bool,
     /// When `ready` last changed.
     pub ready_since: Time,
-    /// When it was created.
+    /// When the pod was created.
     pub created: Time,
     /// When deletion was requested. From then on, the kubelet terminates the pod.
     pub deleting: Option<Time>,
@@ -59,10 +59,10 @@ impl PodObject {
 /// A pod's state in an EndpointSlice.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Endpoint {
-    /// Not listed, or listed as neither ready nor serving.
+    /// The pod is not listed in the EndpointSlice, or is listed as neither ready nor serving.
     #[default]
     Absent,
-    /// Listed as ready.
+    /// The pod is listed as ready in the EndpointSlice.
     Ready,
     /// Listed as serving and terminating. Proxies that support this state use the pod when no ready endpoint is left.
     Terminating,
@@ -138,7 +138,7 @@ pub struct VolumeObject {
     pub zone: Option<ZoneId>,
     /// The node that the volume is attached to.
     pub attached: Option<NodeId>,
-    /// Whether that node reports the volume in `status.volumesInUse`. A lost node never clears this.
+    /// Whether the attached node reports the volume in `status.volumesInUse`. A lost node never clears this.
     pub mounted: bool,
 }
 
@@ -176,7 +176,7 @@ pub struct RouteObject {
     pub weight: Option<(SetId, u32)>,
 }
 
-/// Which process a leader-election lease is for.
+/// A control-plane component that uses leader election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Component {
     /// kube-controller-manager.

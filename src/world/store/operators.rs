@@ -4,13 +4,13 @@ use super::{ApiError, Store, Touched};
 use crate::world::ids::{AppId, PodId};
 use crate::world::spec::{OperatorPdb, ServiceRole};
 
-/// The published state of a replicated application.
+/// The state that an operator publishes in the API for a replicated application: its leader label and PDB decisions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ApplicationStatus {
     /// The pod that is labelled as the leader. It keeps the label until another member has taken over.
     pub(crate) leader: Option<PodId>,
     /// The pods that one of the operator's PodDisruptionBudgets selects, in ascending order.
-    pub(crate) selected: Vec<PdbDecision>,
+    pub(crate) pdb_decisions: Vec<PdbDecision>,
 }
 
 /// A pod that an operator's PodDisruptionBudget selects.
@@ -22,7 +22,7 @@ pub(crate) struct PdbDecision {
 }
 
 impl Store {
-    /// The published state of the replicated application that a workload belongs to.
+    /// The leader label and PDB decisions that the operator has published for the workload's replicated application.
     pub(crate) fn application_status(&self, app: AppId) -> Option<&ApplicationStatus> {
         self.applications.get(*self.layout.operators.application_index.get(&app)?)
     }
@@ -41,8 +41,9 @@ impl Store {
         is_relabelled
     }
 
-    /// Whether drains evict the pods of the DaemonSet `app`, because it stands for pods that an operator creates.
-    pub(crate) fn is_evicted_by_drains(&self, app: AppId) -> bool {
+    /// Whether drains evict the pods of `app` although it is simulated as a DaemonSet, because an operator creates the
+    /// real pods.
+    pub(crate) fn drains_evict_daemon_set(&self, app: AppId) -> bool {
         self.layout.operators.pdb_of(app) != OperatorPdb::None
     }
 
@@ -70,9 +71,9 @@ impl Store {
     pub(crate) fn check_operator_pdb(&self, pod: PodId) -> Result<(), ApiError> {
         let app = self.pods.app(pod);
         let Some(status) = self.application_status(app) else { return Ok(()) };
-        match status.selected.binary_search_by_key(&pod, |selected| selected.pod) {
+        match status.pdb_decisions.binary_search_by_key(&pod, |selected| selected.pod) {
             Ok(_) if !self.budgets_of(app).is_empty() => Err(ApiError::SeveralBudgets),
-            Ok(at) if status.selected[at].is_protected => Err(ApiError::TooManyRequests),
+            Ok(at) if status.pdb_decisions[at].is_protected => Err(ApiError::TooManyRequests),
             Ok(_) | Err(_) => Ok(()),
         }
     }

@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 
-use super::history::{HISTORY_WINDOW, NO_OLDER, Revision, revision_as_u32};
+use super::history::{MAX_RETAINED_OLD_VERSIONS, NO_OLDER_VERSION, Revision, revision_as_u32};
 use super::objects::{Endpoint, Phase, PodObject};
 use crate::base::vec_growth::push_to_bounded_queue;
 use crate::base::{IdSet, IdVec, Name, Pool, Span, Time};
@@ -14,19 +14,19 @@ use crate::world::ids::{AppId, NodeId, PodId, SetId};
 /// All Pod objects of a run, with recent history.
 #[derive(Clone, Debug, Default)]
 pub struct Pods {
-    kin: IdVec<PodId, PodIdentity>,
+    identities: IdVec<PodId, PodIdentity>,
     slots: Pool<PodSlot>,
     /// Undo log of earlier pod states, oldest first.
-    old: VecDeque<UndoEntry>,
+    undo_log: VecDeque<UndoEntry>,
     /// Number of entries dropped from the front of `old`.
-    dropped: u32,
+    dropped_undo_entries: u32,
     /// The workload of each ReplicaSet.
-    app_of: IdVec<SetId, AppId>,
+    app_by_set: IdVec<SetId, AppId>,
     apps: IdVec<AppId, WorkloadInfo>,
     /// Deletion requests, each kept until the storage for its pod's full state is freed.
-    leaving: Pool<DeletionRequest>,
+    deletion_requests: Pool<DeletionRequest>,
     /// Pods that are Running, Ready and not terminating.
-    steady: IdSet<PodId>,
+    healthy_pods: IdSet<PodId>,
 }
 
 /// Data shared by all pods of a workload.
@@ -35,14 +35,14 @@ struct WorkloadInfo {
     /// The stable name from which the keys of the pods' random samples are derived.
     name: Name,
     /// The workload's `terminationGracePeriodSeconds`.
-    grace: Span,
+    grace_period: Span,
 }
 
 /// A pod's deletion request. Also holds the pod's node, because `PodSlot` reuses that field to point here.
 #[derive(Clone, Copy, Debug)]
 struct DeletionRequest {
-    since: Time,
-    grace: Span,
+    requested_at: Time,
+    grace_period: Span,
     node: u32,
 }
 
@@ -51,62 +51,61 @@ struct DeletionRequest {
 struct PodIdentity {
     set: SetId,
     ordinal: u32,
-    place: SlotIndexOrNode,
+    slot_or_node: SlotIndexOrNode,
 }
 
 /// The index at which a pod's full state (`PodSlot`) is stored or, once that state is freed, the pod's node id with
-/// `FREED_BIT` set.
+/// `POD_SLOT_FREED_BIT` set.
 #[derive(Clone, Copy, Debug)]
 struct SlotIndexOrNode(u32);
 
 /// Flag bit in `SlotIndexOrNode`: the pod was removed, and the storage for its full state was freed.
-const FREED_BIT: u32 = 1 << 31;
+const POD_SLOT_FREED_BIT: u32 = 1 << 31;
 
 /// Sentinel node id for an unbound pod.
-const NO_NODE: u32 = FREED_BIT - 1;
+const NO_NODE: u32 = POD_SLOT_FREED_BIT - 1;
 
 /// A pod's API state, except for its deletion request, and the revision that wrote it. 32 bytes.
 #[derive(Clone, Copy, Debug)]
 struct PodSlot {
     created: Time,
     ready_since: Time,
-    /// The pod's node id or, once deletion is requested, an index into `Pods::leaving`.
-    node_or_leaving: u32,
-    since: u32,
-    older: u32,
+    /// The pod's node id or, once deletion is requested, an index into `Pods::deletion_requests`.
+    node_or_deletion_index: u32,
+    written_revision: u32,
+    previous_index: u32,
     phase: Phase,
     endpoint: Endpoint,
     ready: bool,
-    end: DeletionState,
+    deletion_state: DeletionState,
 }
 
-/// The progress of a pod's deletion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum DeletionState {
     /// No deletion was requested.
-    Open,
+    NotRequested,
     /// Graceful deletion was requested.
-    Asked,
+    Requested,
     /// The object was removed after a graceful deletion.
-    Done,
+    RemovedGracefully,
     /// The object was removed without a graceful deletion.
-    Sudden,
+    RemovedAbruptly,
 }
 
 impl DeletionState {
     fn from_flags(deleting: bool, gone: bool) -> DeletionState {
         match (deleting, gone) {
-            (false, false) => DeletionState::Open,
-            (true, false) => DeletionState::Asked,
-            (true, true) => DeletionState::Done,
-            (false, true) => DeletionState::Sudden,
+            (false, false) => DeletionState::NotRequested,
+            (true, false) => DeletionState::Requested,
+            (true, true) => DeletionState::RemovedGracefully,
+            (false, true) => DeletionState::RemovedAbruptly,
         }
     }
     fn is_deleting(self) -> bool {
-        matches!(self, DeletionState::Asked | DeletionState::Done)
+        matches!(self, DeletionState::Requested | DeletionState::RemovedGracefully)
     }
     fn is_removed(self) -> bool {
-        matches!(self, DeletionState::Done | DeletionState::Sudden)
+        matches!(self, DeletionState::RemovedGracefully | DeletionState::RemovedAbruptly)
     }
 }
 
@@ -115,116 +114,120 @@ struct UndoEntry {
     pod: PodId,
     /// Whether the change after this saved state removed the pod. Only then can dropping this entry free the pod's
     /// stored state.
-    went: bool,
+    removed_pod: bool,
     slot: PodSlot,
-    leaving: Option<DeletionRequest>,
+    deletion: Option<DeletionRequest>,
 }
 
 impl Pods {
     /// Registers a workload with its stable name and termination grace period.
     pub(super) fn add_workload(&mut self, name: Name, grace: Span) -> AppId {
-        self.apps.push(WorkloadInfo { name, grace })
+        self.apps.push(WorkloadInfo { name, grace_period: grace })
     }
 
     /// Registers a ReplicaSet of a workload.
     pub(super) fn add_replica_set(&mut self, app: AppId) -> SetId {
-        self.app_of.push(app)
+        self.app_by_set.push(app)
     }
 
-    /// Adds a pod of `set` that exists from revision `at`. `ordinal` is its sequence number within the workload.
-    pub(super) fn create(&mut self, set: SetId, ordinal: u32, now: Time, at: Revision) -> PodId {
+    /// Adds a pod of `set` that exists from revision `revision`. `ordinal` is its sequence number within the workload.
+    pub(super) fn create_pod(&mut self, set: SetId, ordinal: u32, now: Time, revision: Revision) -> PodId {
         let slot = PodSlot {
             created: now,
             ready_since: now,
-            node_or_leaving: NO_NODE,
-            since: revision_as_u32(at),
-            older: NO_OLDER,
+            node_or_deletion_index: NO_NODE,
+            written_revision: revision_as_u32(revision),
+            previous_index: NO_OLDER_VERSION,
             phase: Phase::Pending,
             endpoint: Endpoint::Absent,
             ready: false,
-            end: DeletionState::Open,
+            deletion_state: DeletionState::NotRequested,
         };
         let place = self.slots.put(slot);
-        debug_assert!(place < FREED_BIT, "too many pods: the simulator supports fewer than 2^31 at a time");
-        self.kin.push(PodIdentity { set, ordinal, place: SlotIndexOrNode(place) })
+        debug_assert!(place < POD_SLOT_FREED_BIT, "too many pods: the simulator supports fewer than 2^31 at a time");
+        self.identities.push(PodIdentity { set, ordinal, slot_or_node: SlotIndexOrNode(place) })
     }
 
-    /// Changes a pod at revision `at`. Its old state stays readable at earlier revisions. The workload, ReplicaSet,
+    /// Changes a pod at revision `revision`. Its old state stays readable at earlier revisions. The workload, ReplicaSet,
     /// ordinal and creation time are immutable, and a deletion request cannot be withdrawn.
-    pub(super) fn change(&mut self, pod: PodId, at: Revision, change: impl FnOnce(&mut PodObject)) {
-        let Some(place) = self.save_undo_entry(pod, at) else { return };
+    pub(super) fn update_pod(&mut self, pod: PodId, revision: Revision, change: impl FnOnce(&mut PodObject)) {
+        let Some(place) = self.save_undo_entry(pod, revision) else { return };
         let mut object = self.build_pod_object(pod, &self.slots[place], self.deletion_request(place));
         change(&mut object);
         let node = object.node.map_or(NO_NODE, |node| node.0);
         let slot = &mut self.slots[place];
-        let leaving = object.deleting.map(|since| DeletionRequest { since, grace: object.grace, node });
-        slot.node_or_leaving = match leaving {
+        let leaving =
+            object.deleting.map(|since| DeletionRequest { requested_at: since, grace_period: object.grace, node });
+        slot.node_or_deletion_index = match leaving {
             None => node,
-            Some(leaving) if slot.end.is_deleting() => {
-                self.leaving[slot.node_or_leaving] = leaving;
-                slot.node_or_leaving
+            Some(leaving) if slot.deletion_state.is_deleting() => {
+                self.deletion_requests[slot.node_or_deletion_index] = leaving;
+                slot.node_or_deletion_index
             }
-            Some(leaving) => self.leaving.put(leaving),
+            Some(leaving) => self.deletion_requests.put(leaving),
         };
         slot.ready_since = object.ready_since;
         (slot.phase, slot.ready) = (object.phase, object.ready);
-        slot.end = DeletionState::from_flags(leaving.is_some(), object.gone);
-        self.steady
-            .set_membership(pod, (slot.phase, slot.ready, slot.end) == (Phase::Running, true, DeletionState::Open));
+        slot.deletion_state = DeletionState::from_flags(leaving.is_some(), object.gone);
+        self.healthy_pods.set_membership(
+            pod,
+            (slot.phase, slot.ready, slot.deletion_state) == (Phase::Running, true, DeletionState::NotRequested),
+        );
         if object.gone
-            && let Some(old) = self.old.get_mut(slot.older.wrapping_sub(self.dropped) as usize)
+            && let Some(old) =
+                self.undo_log.get_mut(slot.previous_index.wrapping_sub(self.dropped_undo_entries) as usize)
         {
-            old.went = true;
+            old.removed_pod = true;
         }
     }
 
-    /// Sets a pod's EndpointSlice state at revision `at`.
-    pub(super) fn set_endpoint(&mut self, pod: PodId, at: Revision, endpoint: Endpoint) {
-        if let Some(place) = self.save_undo_entry(pod, at) {
+    /// Sets a pod's EndpointSlice state at revision `revision`.
+    pub(super) fn set_endpoint(&mut self, pod: PodId, revision: Revision, endpoint: Endpoint) {
+        if let Some(place) = self.save_undo_entry(pod, revision) {
             self.slots[place].endpoint = endpoint;
         }
     }
 
-    /// Saves a pod's state in the undo log before a change at revision `at`. Returns the index of the stored state to
+    /// Saves a pod's state in the undo log before a change at revision `revision`. Returns the index of the stored state to
     /// modify, or `None` if that state was freed.
-    fn save_undo_entry(&mut self, pod: PodId, at: Revision) -> Option<u32> {
+    fn save_undo_entry(&mut self, pod: PodId, revision: Revision) -> Option<u32> {
         let place = self.slot_index(pod)?;
-        if self.slots[place].since < revision_as_u32(at) {
-            if self.old.len() == HISTORY_WINDOW {
+        if self.slots[place].written_revision < revision_as_u32(revision) {
+            if self.undo_log.len() == MAX_RETAINED_OLD_VERSIONS {
                 self.drop_oldest_undo_entry();
                 // Dropping the oldest undo entry may have freed this pod's stored state.
                 self.slot_index(pod)?;
             }
-            let position = self.dropped + self.old.len() as u32;
+            let position = self.dropped_undo_entries + self.undo_log.len() as u32;
             let leaving = self.deletion_request(place);
             let slot = &mut self.slots[place];
             push_to_bounded_queue(
-                &mut self.old,
-                HISTORY_WINDOW,
-                UndoEntry { pod, went: slot.end.is_removed(), slot: *slot, leaving },
+                &mut self.undo_log,
+                MAX_RETAINED_OLD_VERSIONS,
+                UndoEntry { pod, removed_pod: slot.deletion_state.is_removed(), slot: *slot, deletion: leaving },
             );
-            (slot.since, slot.older) = (revision_as_u32(at), position);
+            (slot.written_revision, slot.previous_index) = (revision_as_u32(revision), position);
         }
         Some(place)
     }
 
     /// Drops the oldest undo entry. If it was a removed pod's last one, also frees that pod's stored state.
     fn drop_oldest_undo_entry(&mut self) {
-        let Some(UndoEntry { pod, went, .. }) = self.old.pop_front() else { return };
-        let position = self.dropped;
-        self.dropped += 1;
+        let Some(UndoEntry { pod, removed_pod: went, .. }) = self.undo_log.pop_front() else { return };
+        let position = self.dropped_undo_entries;
+        self.dropped_undo_entries += 1;
         if !went {
             return;
         }
         let Some(place) = self.slot_index(pod) else { return };
         let slot = self.slots[place];
-        if slot.end.is_removed() && slot.endpoint == Endpoint::Absent && slot.older == position {
+        if slot.deletion_state.is_removed() && slot.endpoint == Endpoint::Absent && slot.previous_index == position {
             let leaving = self.deletion_request(place);
             if leaving.is_some() {
-                self.leaving.free(slot.node_or_leaving);
+                self.deletion_requests.free(slot.node_or_deletion_index);
             }
-            let node = leaving.map_or(slot.node_or_leaving, |leaving| leaving.node);
-            self.kin[pod].place = SlotIndexOrNode(FREED_BIT | node);
+            let node = leaving.map_or(slot.node_or_deletion_index, |leaving| leaving.node);
+            self.identities[pod].slot_or_node = SlotIndexOrNode(POD_SLOT_FREED_BIT | node);
             self.slots.free(place);
         }
     }
@@ -240,7 +243,7 @@ impl Pods {
     /// The revision that last changed a pod or its endpoint. `None` if the pod was removed so long ago that its state
     /// was freed.
     pub fn since(&self, pod: PodId) -> Option<Revision> {
-        self.slot_index(pod).map(|place| Revision(u64::from(self.slots[place].since)))
+        self.slot_index(pod).map(|place| Revision(u64::from(self.slots[place].written_revision)))
     }
     /// A pod's previous state, if it is still in the undo log.
     pub fn before(&self, pod: PodId) -> Option<PodObject> {
@@ -251,15 +254,14 @@ impl Pods {
     pub fn at(&self, pod: PodId, cursor: Revision) -> Option<PodObject> {
         let Some(place) = self.slot_index(pod) else { return Some(self.freed_pod_object(pod)) };
         let (slot, leaving) = match &self.slots[place] {
-            slot if slot.since <= revision_as_u32(cursor) => (slot, self.deletion_request(place)),
-            _ => self.undo_entry_at(place, cursor).map(|old| (&old.slot, old.leaving))?,
+            slot if slot.written_revision <= revision_as_u32(cursor) => (slot, self.deletion_request(place)),
+            _ => self.undo_entry_at(place, cursor).map(|old| (&old.slot, old.deletion))?,
         };
         Some(self.build_pod_object(pod, slot, leaving))
     }
-    /// Whether a pod is Running, Ready and not terminating.
     #[inline]
     pub(crate) fn is_running_and_ready(&self, pod: PodId) -> bool {
-        self.steady.contains(pod)
+        self.healthy_pods.contains(pod)
     }
     /// A pod's current EndpointSlice state.
     pub fn endpoint(&self, pod: PodId) -> Endpoint {
@@ -268,7 +270,7 @@ impl Pods {
     /// A pod's EndpointSlice state as of revision `cursor`.
     pub fn endpoint_at(&self, pod: PodId, cursor: Revision) -> Endpoint {
         match self.slot_index(pod) {
-            Some(place) if self.slots[place].since <= revision_as_u32(cursor) => self.slots[place].endpoint,
+            Some(place) if self.slots[place].written_revision <= revision_as_u32(cursor) => self.slots[place].endpoint,
             Some(place) => self.undo_entry_at(place, cursor).map_or(Endpoint::Absent, |old| old.slot.endpoint),
             None => Endpoint::Absent,
         }
@@ -276,41 +278,41 @@ impl Pods {
     /// A pod's workload.
     #[inline]
     pub fn app(&self, pod: PodId) -> AppId {
-        self.app_of[self.kin[pod].set]
+        self.app_by_set[self.identities[pod].set]
     }
     /// A pod's stable name, `app/ordinal`, which keys its random samples.
     pub fn name(&self, pod: PodId) -> Name {
-        self.apps[self.app(pod)].name.part(u64::from(self.kin[pod].ordinal))
+        self.apps[self.app(pod)].name.part(u64::from(self.identities[pod].ordinal))
     }
     /// Number of pods ever created.
     pub fn len(&self) -> usize {
-        self.kin.len()
+        self.identities.len()
     }
     /// Whether no pod was ever created.
     pub fn is_empty(&self) -> bool {
-        self.kin.is_empty()
+        self.identities.is_empty()
     }
     /// The ids of all pods, including removed ones.
     pub fn ids(&self) -> impl DoubleEndedIterator<Item = PodId> + ExactSizeIterator + use<> {
-        self.kin.ids()
+        self.identities.ids()
     }
 
     #[inline(always)]
     fn slot_index(&self, pod: PodId) -> Option<u32> {
-        let SlotIndexOrNode(place) = self.kin[pod].place;
-        (place & FREED_BIT == 0).then_some(place)
+        let SlotIndexOrNode(place) = self.identities[pod].slot_or_node;
+        (place & POD_SLOT_FREED_BIT == 0).then_some(place)
     }
 
     /// The newest undo entry, written at or before revision `revision`, of the pod whose state is stored at index
     /// `slot_index`.
     fn undo_entry_at(&self, slot_index: u32, revision: Revision) -> Option<&UndoEntry> {
-        let mut older = self.slots[slot_index].older;
-        while older != NO_OLDER && older >= self.dropped {
-            let old = &self.old[(older - self.dropped) as usize];
-            if old.slot.since <= revision_as_u32(revision) {
+        let mut older = self.slots[slot_index].previous_index;
+        while older != NO_OLDER_VERSION && older >= self.dropped_undo_entries {
+            let old = &self.undo_log[(older - self.dropped_undo_entries) as usize];
+            if old.slot.written_revision <= revision_as_u32(revision) {
                 return Some(old);
             }
-            older = old.slot.older;
+            older = old.slot.previous_index;
         }
         None
     }
@@ -319,14 +321,14 @@ impl Pods {
     #[inline(always)]
     fn deletion_request(&self, slot_index: u32) -> Option<DeletionRequest> {
         let slot = &self.slots[slot_index];
-        slot.end.is_deleting().then(|| self.leaving[slot.node_or_leaving])
+        slot.deletion_state.is_deleting().then(|| self.deletion_requests[slot.node_or_deletion_index])
     }
 
     #[inline(always)]
     fn build_pod_object(&self, pod: PodId, slot: &PodSlot, deletion: Option<DeletionRequest>) -> PodObject {
-        let kin = self.kin[pod];
-        let app = self.app_of[kin.set];
-        let node = deletion.map_or(slot.node_or_leaving, |deletion| deletion.node);
+        let kin = self.identities[pod];
+        let app = self.app_by_set[kin.set];
+        let node = deletion.map_or(slot.node_or_deletion_index, |deletion| deletion.node);
         PodObject {
             app,
             set: kin.set,
@@ -336,19 +338,19 @@ impl Pods {
             ready: slot.ready,
             ready_since: slot.ready_since,
             created: slot.created,
-            deleting: deletion.map(|deletion| deletion.since),
-            grace: deletion.map_or(self.apps[app].grace, |deletion| deletion.grace),
-            gone: slot.end.is_removed(),
+            deleting: deletion.map(|deletion| deletion.requested_at),
+            grace: deletion.map_or(self.apps[app].grace_period, |deletion| deletion.grace_period),
+            gone: slot.deletion_state.is_removed(),
         }
     }
 
     /// Reconstructs a removed pod whose full state is no longer stored. Its timestamps are unknown and set to zero.
     #[cold]
     fn freed_pod_object(&self, pod: PodId) -> PodObject {
-        let PodIdentity { set, ordinal, place: SlotIndexOrNode(place) } = self.kin[pod];
-        let node = place & !FREED_BIT;
+        let PodIdentity { set, ordinal, slot_or_node: SlotIndexOrNode(place) } = self.identities[pod];
+        let node = place & !POD_SLOT_FREED_BIT;
         PodObject {
-            app: self.app_of[set],
+            app: self.app_by_set[set],
             set,
             ordinal,
             node: (node != NO_NODE).then_some(NodeId(node)),
@@ -383,8 +385,8 @@ mod tests {
     #[test]
     fn a_watcher_reads_the_pod_state_at_its_own_revision() {
         let mut pods = empty_pods();
-        let pod = pods.create(SetId(0), 0, Time::ZERO, Revision(2));
-        pods.change(pod, Revision(4), |pod| pod.node = Some(NodeId(7)));
+        let pod = pods.create_pod(SetId(0), 0, Time::ZERO, Revision(2));
+        pods.update_pod(pod, Revision(4), |pod| pod.node = Some(NodeId(7)));
         pods.set_endpoint(pod, Revision(7), Endpoint::Ready);
         assert!(pods.at(pod, Revision(1)).is_none());
         assert_eq!(pods.at(pod, Revision(3)).and_then(|pod| pod.node), None);
@@ -396,11 +398,11 @@ mod tests {
     #[test]
     fn a_pod_has_its_workloads_grace_period_unless_a_deletion_overrides_it() {
         let mut pods = empty_pods();
-        let pod = pods.create(SetId(0), 0, Time::ZERO, Revision(2));
+        let pod = pods.create_pod(SetId(0), 0, Time::ZERO, Revision(2));
         assert_eq!((pods.now(pod).grace, pods.now(pod).deleting), (Span::secs(30), None));
         let asked = Time::ZERO + Span::secs(5);
-        pods.change(pod, Revision(4), |pod| (pod.deleting, pod.grace) = (Some(asked), Span::secs(1)));
-        pods.change(pod, Revision(6), |pod| pod.grace = Span::ZERO);
+        pods.update_pod(pod, Revision(4), |pod| (pod.deleting, pod.grace) = (Some(asked), Span::secs(1)));
+        pods.update_pod(pod, Revision(6), |pod| pod.grace = Span::ZERO);
         let known = |at| pods.at(pod, Revision(at)).map(|pod| (pod.deleting, pod.grace));
         assert_eq!(known(3), Some((None, Span::secs(30))));
         assert_eq!(known(5), Some((Some(asked), Span::secs(1))));
@@ -410,20 +412,20 @@ mod tests {
     #[test]
     fn a_removed_pods_slot_is_reused_once_no_watcher_can_read_it() {
         let mut pods = empty_pods();
-        let create = |pods: &mut Pods, at| pods.create(SetId(0), at as u32, Time::ZERO, Revision(at));
+        let create = |pods: &mut Pods, at| pods.create_pod(SetId(0), at as u32, Time::ZERO, Revision(at));
         let (gone, listed, there) = (create(&mut pods, 1), create(&mut pods, 2), create(&mut pods, 3));
         pods.set_endpoint(listed, Revision(4), Endpoint::Ready);
         for pod in [gone, listed] {
-            pods.change(pod, Revision(5), |pod| (pod.node, pod.gone) = (Some(NodeId(3)), true));
+            pods.update_pod(pod, Revision(5), |pod| (pod.node, pod.gone) = (Some(NodeId(3)), true));
         }
         let mut revision = 5;
         let mut write = |pods: &mut Pods, times: usize| {
             for _ in 0..times {
                 revision += 1;
-                pods.change(there, Revision(revision), |pod| pod.ready = !pod.ready);
+                pods.update_pod(there, Revision(revision), |pod| pod.ready = !pod.ready);
             }
         };
-        write(&mut pods, HISTORY_WINDOW - 2);
+        write(&mut pods, MAX_RETAINED_OLD_VERSIONS - 2);
         assert!(pods.at(gone, Revision(4)).is_some_and(|pod| !pod.gone), "somebody may still read it as it was");
         write(&mut pods, 2);
         assert_eq!(create(&mut pods, 9_000_000), PodId(3));
@@ -441,7 +443,7 @@ mod tests {
     fn apply_random_write(pods: &mut Pods, histories: &mut Vec<PodHistory>, at: u64, random_bits: u64) {
         let now = Time::from_nanos(at);
         if histories.is_empty() || random_bits.is_multiple_of(7) {
-            let pod = pods.create(SetId(0), histories.len() as u32, now, Revision(at));
+            let pod = pods.create_pod(SetId(0), histories.len() as u32, now, Revision(at));
             return histories.push(vec![(at, pods.now(pod), Endpoint::Absent)]);
         }
         // Pick one of the 40 newest pods, so that older ones stop changing.
@@ -458,7 +460,7 @@ mod tests {
             _ => endpoint = Endpoint::Absent,
         }
         match random_bits >> 16 & 7 {
-            0..5 => pods.change(pod, Revision(at), |now| *now = object),
+            0..5 => pods.update_pod(pod, Revision(at), |now| *now = object),
             _ => pods.set_endpoint(pod, Revision(at), endpoint),
         }
         history.push((at, object, endpoint));
@@ -470,14 +472,14 @@ mod tests {
         #[test]
         fn watchers_read_past_pod_states_and_see_freed_pods_as_removed(seed: u64) {
             let (mut pods, mut told) = (empty_pods(), Vec::new());
-            let last = 2 * HISTORY_WINDOW as u64;
+            let last = 2 * MAX_RETAINED_OLD_VERSIONS as u64;
             for at in 1..=last {
                 apply_random_write(&mut pods, &mut told, at, crate::base::name::mix(seed ^ at));
             }
             proptest::prop_assert!(pods.slots.len() < told.len(), "places are used again");
             for (place, history) in told.iter().enumerate() {
                 let pod = PodId(place as u32);
-                for cursor in [last, last - 10, last - 1_000, last - HISTORY_WINDOW as u64 / 2] {
+                for cursor in [last, last - 10, last - 1_000, last - MAX_RETAINED_OLD_VERSIONS as u64 / 2] {
                     let known = history.iter().rev().find(|(since, ..)| *since <= cursor);
                     let given_up = pods.since(pod).is_none();
                     match known {

@@ -8,21 +8,21 @@ use crate::world::ids::{NodeId, PoolId};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct InstanceIndex {
     /// Running, non-detached control-plane instances. `workers` holds the same for each worker node group.
-    masters: IdSet<NodeId>,
+    control_plane: IdSet<NodeId>,
     workers: IdVec<PoolId, IdSet<NodeId>>,
     /// For each position within a node group, the newest instance at that position in any group.
-    newest: Vec<Option<NodeId>>,
+    newest_by_slot: Vec<Option<NodeId>>,
     /// For each instance, the previous instance at the same position in any node group. Forms a linked list.
-    before: IdVec<NodeId, Option<NodeId>>,
+    previous_in_slot: IdVec<NodeId, Option<NodeId>>,
 }
 
 impl InstanceIndex {
     /// Records the next instance. A `pool` of `None` means the control plane.
     pub(crate) fn add(&mut self, pool: Option<PoolId>, slot: u32, is_member: bool) {
         let slot = slot as usize;
-        self.newest.resize(self.newest.len().max(slot + 1), None);
-        let node = self.before.push(self.newest[slot]);
-        self.newest[slot] = Some(node);
+        self.newest_by_slot.resize(self.newest_by_slot.len().max(slot + 1), None);
+        let node = self.previous_in_slot.push(self.newest_by_slot[slot]);
+        self.newest_by_slot[slot] = Some(node);
         self.group_mut(pool).set_membership(node, is_member);
     }
 
@@ -43,14 +43,16 @@ impl InstanceIndex {
 
     /// Returns all instances that were ever at position `slot` of any node group, newest first.
     pub(crate) fn instances_in_slot(&self, slot: u32) -> impl Iterator<Item = NodeId> {
-        std::iter::successors(self.newest.get(slot as usize).copied().flatten(), |node| self.before[*node])
+        std::iter::successors(self.newest_by_slot.get(slot as usize).copied().flatten(), |node| {
+            self.previous_in_slot[*node]
+        })
     }
 
     fn group(&self, pool: Option<PoolId>) -> Option<&IdSet<NodeId>> {
-        pool.map_or(Some(&self.masters), |pool| self.workers.get(pool))
+        pool.map_or(Some(&self.control_plane), |pool| self.workers.get(pool))
     }
 
     fn group_mut(&mut self, pool: Option<PoolId>) -> &mut IdSet<NodeId> {
-        pool.map_or(&mut self.masters, |pool| self.workers.entry(pool, IdSet::default()))
+        pool.map_or(&mut self.control_plane, |pool| self.workers.entry(pool, IdSet::default()))
     }
 }

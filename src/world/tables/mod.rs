@@ -1,7 +1,7 @@
 //! Shared state that components read directly, without messages: network links, pod serving state, watch cursors and
 //! more.
 
-pub(crate) mod access;
+pub(crate) mod app_availability;
 pub(crate) mod instance_index;
 pub mod network;
 pub mod pulse;

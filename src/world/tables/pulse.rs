@@ -22,7 +22,7 @@ pub struct Pulse {
 #[derive(Clone, Debug, Default)]
 pub struct Pulses {
     nodes: IdVec<NodeId, Pulse>,
-    beating: IdSet<NodeId>,
+    renewing_nodes: IdSet<NodeId>,
 }
 
 impl Pulses {
@@ -36,7 +36,7 @@ impl Pulses {
         let pulse = &mut self.nodes[node];
         if pulse.beating != beating {
             *pulse = Pulse { phase: pulse.phase, beating, mark: if beating { now } else { last } };
-            self.beating.set_membership(node, beating);
+            self.renewing_nodes.set_membership(node, beating);
         }
     }
     /// Records a lease renewal that was simulated as an explicit API write.
@@ -49,7 +49,7 @@ impl Pulses {
     }
     /// Returns the nodes that are currently renewing their leases.
     pub(crate) fn renewing_nodes(&self) -> &IdSet<NodeId> {
-        &self.beating
+        &self.renewing_nodes
     }
     /// Returns the node's next scheduled lease renewal at or after `now`, whether or not it will succeed.
     pub fn next(&self, node: NodeId, now: Time) -> Time {

@@ -7,20 +7,20 @@ use crate::world::store::Revision;
 /// The EndpointSlice revision in each node's kube-proxy rules. Nodes that carry no client traffic stay at revision 0.
 #[derive(Clone, Debug, Default)]
 pub struct Rules {
-    nodes: IdVec<NodeId, Revision>,
+    revision_by_node: IdVec<NodeId, Revision>,
 }
 
 impl Rules {
     /// Adds a node that has no rules yet, and returns its ID.
     pub fn add(&mut self) -> NodeId {
-        self.nodes.push(Revision(0))
+        self.revision_by_node.push(Revision(0))
     }
     /// Returns the EndpointSlice revision that the node's rules reflect, or 0 if it has no rules.
     pub fn revision(&self, node: NodeId) -> Revision {
-        self.nodes[node]
+        self.revision_by_node[node]
     }
     /// Sets the EndpointSlice revision of the node's kube-proxy rules. Call this only when kube-proxy reports a sync.
     pub fn set(&mut self, node: NodeId, revision: Revision) {
-        self.nodes[node] = revision;
+        self.revision_by_node[node] = revision;
     }
 }

@@ -12,24 +12,24 @@ use crate::world::ids::NodeId;
 /// [`EtcdSpec::fsync_busy`]: crate::world::spec::EtcdSpec::fsync_busy
 #[derive(Clone, Debug, Default)]
 pub struct Runtimes {
-    until: IdVec<NodeId, Time>,
+    busy_until: IdVec<NodeId, Time>,
     /// Upper bound on all `until` times, which avoids a scan when every runtime is idle.
-    last: Time,
+    max_busy_until: Time,
 }
 
 impl Runtimes {
     /// Adds a node with an idle container runtime and returns its ID.
     pub fn add(&mut self) -> NodeId {
-        self.until.push(Time::ZERO)
+        self.busy_until.push(Time::ZERO)
     }
     /// Marks the node's container runtime as busy until `until`. Call this only when the node's kubelet reports that.
     pub fn set(&mut self, node: NodeId, until: Time) {
-        self.until[node] = until;
-        self.last = self.last.max(until);
+        self.busy_until[node] = until;
+        self.max_busy_until = self.max_busy_until.max(until);
     }
     /// Whether any node's container runtime is busy at `now`.
     pub fn work(&self, now: Time) -> bool {
-        now < self.last && self.until.iter().any(|until| now < *until)
+        now < self.max_busy_until && self.busy_until.iter().any(|until| now < *until)
     }
 }
 
@@ -42,7 +42,7 @@ mod tests {
     }
 
     #[test]
-    fn the_disk_is_busy_until_the_last_runtime_finishes() {
+    fn the_shared_disk_is_busy_until_the_last_container_runtime_finishes() {
         let mut runtimes = Runtimes::default();
         let (one, other) = (runtimes.add(), runtimes.add());
         assert!(!runtimes.work(Time::ZERO));

@@ -18,13 +18,13 @@ pub enum Target {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TargetListChange {
     pub(crate) removed: Range<usize>,
-    pub(crate) added: usize,
+    pub(crate) added_count: usize,
 }
 
 impl TargetListChange {
     /// Returns the new entries, given the list after the change.
     pub(crate) fn added_targets<'t>(&self, targets: &'t [Target]) -> &'t [Target] {
-        &targets[self.removed.start..][..self.added]
+        &targets[self.removed.start..][..self.added_count]
     }
 }
 

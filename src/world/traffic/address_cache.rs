@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use super::backends::{Backends, ConnectResponse};
+use super::connect_outcomes::{ConnectOutcomes, ConnectionPath};
 use super::groups::{Client, ClientLocation};
-use super::picks::{ConnectOutcomes, ConnectionPath};
 use crate::base::{Span, Time};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
@@ -16,31 +16,31 @@ use crate::world::purpose::Purpose;
 use crate::world::spec::{AddressCache, CacheRefresh};
 use crate::world::store::Endpoint;
 
-/// The wait after a first failed lookup. Source: gRPC `doc/connection-backoff.md`, as are the next two constants.
+/// Backoff after the first failed DNS lookup. Source, also for the multiplier and the maximum: gRPC
+/// `doc/connection-backoff.md`.
 const INITIAL_BACKOFF: Span = Span::secs(1);
-/// Each further wait is this many tenths of the previous one.
-const BACKOFF_TENTHS: u64 = 16;
+/// Multiplier applied to the backoff after each failed DNS lookup, in tenths (16 means 1.6).
+const BACKOFF_MULTIPLIER_TENTHS: u64 = 16;
 const MAX_BACKOFF: Span = Span::secs(120);
 
-/// The address caches of a group's clients.
 #[derive(Clone, Debug)]
 pub(super) struct AddressCaches {
     spec: AddressCache,
     clients: BTreeMap<ClientLocation, CachedAddresses>,
-    /// The time for which the group's timer was last set.
+    /// The time for which the client group's DNS lookup timer was last scheduled.
     timer: Option<Time>,
 }
 
-/// One client's cache.
+/// The pod addresses that one client has cached from DNS, and the timing of its next lookup.
 #[derive(Clone, Debug)]
 struct CachedAddresses {
     /// Each cached pod, and whether the client believes that it has a connection to that pod.
-    pods: BTreeMap<PodId, bool>,
+    connected_by_pod: BTreeMap<PodId, bool>,
     /// The earliest time of the next lookup. Periodic lookups are whole intervals after it.
-    allowed_at: Time,
-    /// When the next lookup happens. `None` while it would change nothing.
-    due: Option<Time>,
-    /// The wait after the next failed lookup.
+    earliest_lookup_at: Time,
+    /// When the next DNS lookup happens. `None` while a lookup would change nothing.
+    next_lookup_at: Option<Time>,
+    /// The backoff to apply after the next failed DNS lookup.
     backoff: Span,
 }
 
@@ -48,7 +48,6 @@ struct CachedAddresses {
 #[derive(Clone, Copy)]
 struct CalledWorkload<'t, 'c> {
     app: AppId,
-    /// The client's node.
     node: NodeId,
     backends: &'t Backends,
     ctx: &'t Ctx<'c>,
@@ -64,9 +63,9 @@ impl CalledWorkload<'_, '_> {
     /// Whether the client has a connection to the pod. A pod that stops answering does not close an open connection.
     fn is_connected(&self, pod: PodId, was_connected: bool) -> bool {
         match self.backends.connect_response(Some(self.node), pod) {
-            ConnectResponse::Serves => !self.backends.is_announcing_shutdown(pod),
-            ConnectResponse::Refuses => false,
-            ConnectResponse::Silent => was_connected,
+            ConnectResponse::Accept => !self.backends.is_announcing_shutdown(pod),
+            ConnectResponse::Refuse => false,
+            ConnectResponse::DropPackets => was_connected,
         }
     }
 }
@@ -77,15 +76,26 @@ impl AddressCaches {
     }
 
     /// Performs the client's lookup if one is due, and recomputes its outcomes. The client runs on `node`.
-    pub(super) fn update(&mut self, client: &mut Client, node: NodeId, app: AppId, backends: &Backends, ctx: &Ctx<'_>) {
+    pub(super) fn refresh_client_addresses(
+        &mut self,
+        client: &mut Client,
+        node: NodeId,
+        app: AppId,
+        backends: &Backends,
+        ctx: &Ctx<'_>,
+    ) {
         let (spec, target) = (self.spec, CalledWorkload { app, node, backends, ctx });
         let cache = self.clients.entry(client.location).or_insert_with(|| {
-            let mut cache =
-                CachedAddresses { pods: BTreeMap::new(), allowed_at: ctx.now, due: None, backoff: INITIAL_BACKOFF };
+            let mut cache = CachedAddresses {
+                connected_by_pod: BTreeMap::new(),
+                earliest_lookup_at: ctx.now,
+                next_lookup_at: None,
+                backoff: INITIAL_BACKOFF,
+            };
             cache.look_up(spec, target);
             // A client that exists at the start of the run made its last lookup at an unknown earlier time.
             if ctx.now == Time::ZERO {
-                cache.allowed_at = match spec.refresh {
+                cache.earliest_lookup_at = match spec.refresh {
                     CacheRefresh::OnDisconnect => Time::ZERO,
                     CacheRefresh::Periodic => {
                         Time::ZERO + ctx.draw(Purpose::Phase, client.name, u64::from(app.0)).span_below(spec.interval)
@@ -94,19 +104,23 @@ impl AddressCaches {
             }
             cache
         });
-        cache.pods.iter_mut().for_each(|(pod, is_connected)| *is_connected = target.is_connected(*pod, *is_connected));
+        cache
+            .connected_by_pod
+            .iter_mut()
+            .for_each(|(pod, is_connected)| *is_connected = target.is_connected(*pod, *is_connected));
         cache.schedule_lookup_if_needed(spec, target);
-        if cache.due.is_some_and(|due| due <= ctx.now) {
+        if cache.next_lookup_at.is_some_and(|due| due <= ctx.now) {
             cache.look_up(spec, target);
             cache.schedule_lookup_if_needed(spec, target);
         }
-        client.picks = cache.connect_outcomes(spec, target);
+        client.connect_outcomes = cache.connect_outcomes(spec, target);
     }
 
-    /// Forgets the caches of removed clients. Returns the time of the next lookup, unless the timer is set for it.
-    pub(super) fn prune_and_next_lookup_time(&mut self, clients: &[Client]) -> Option<Time> {
+    /// Drops the caches of removed clients. Returns the time of the next DNS lookup, unless the timer is already set
+    /// for that time.
+    pub(super) fn prune_and_get_next_lookup_time(&mut self, clients: &[Client]) -> Option<Time> {
         self.clients.retain(|location, _| clients.binary_search_by_key(location, |client| client.location).is_ok());
-        let next = self.clients.values().filter_map(|cache| cache.due).min();
+        let next = self.clients.values().filter_map(|cache| cache.next_lookup_at).min();
         next.filter(|_| std::mem::replace(&mut self.timer, next) != next)
     }
 }
@@ -116,10 +130,12 @@ impl CachedAddresses {
     fn schedule_lookup_if_needed(&mut self, spec: AddressCache, target: CalledWorkload<'_, '_>) {
         let now = target.ctx.now;
         let is_lost = |(pod, is_connected): (&PodId, &bool)| !is_connected || !target.is_connected(*pod, false);
-        self.due = self.due.or_else(|| match spec.refresh {
-            CacheRefresh::OnDisconnect => self.pods.iter().any(is_lost).then(|| self.allowed_at.max(now)),
-            CacheRefresh::Periodic => (!target.ready_pods().eq(self.pods.keys().copied()))
-                .then(|| now.max(self.allowed_at).next_tick(self.allowed_at, spec.interval)),
+        self.next_lookup_at = self.next_lookup_at.or_else(|| match spec.refresh {
+            CacheRefresh::OnDisconnect => {
+                self.connected_by_pod.iter().any(is_lost).then(|| self.earliest_lookup_at.max(now))
+            }
+            CacheRefresh::Periodic => (!target.ready_pods().eq(self.connected_by_pod.keys().copied()))
+                .then(|| now.max(self.earliest_lookup_at).next_tick(self.earliest_lookup_at, spec.interval)),
         });
     }
 
@@ -127,24 +143,24 @@ impl CachedAddresses {
     fn look_up(&mut self, spec: AddressCache, target: CalledWorkload<'_, '_>) {
         let now = target.ctx.now;
         if target.backends.is_name_unresolvable(target.app) || target.ready_pods().next().is_none() {
-            self.due = Some(now + self.backoff);
-            self.backoff = (self.backoff * BACKOFF_TENTHS / 10).min(MAX_BACKOFF);
+            self.next_lookup_at = Some(now + self.backoff);
+            self.backoff = (self.backoff * BACKOFF_MULTIPLIER_TENTHS / 10).min(MAX_BACKOFF);
             return;
         }
-        let connection = |pod: PodId| (pod, target.is_connected(pod, self.pods.get(&pod) == Some(&true)));
-        self.pods = target.ready_pods().map(connection).collect();
-        (self.allowed_at, self.due, self.backoff) = (now + spec.interval, None, INITIAL_BACKOFF);
+        let connection = |pod: PodId| (pod, target.is_connected(pod, self.connected_by_pod.get(&pod) == Some(&true)));
+        self.connected_by_pod = target.ready_pods().map(connection).collect();
+        (self.earliest_lookup_at, self.next_lookup_at, self.backoff) = (now + spec.interval, None, INITIAL_BACKOFF);
     }
 
     fn connect_outcomes(&self, spec: AddressCache, target: CalledWorkload<'_, '_>) -> ConnectOutcomes {
         let is_used = |(_, is_connected): &(&PodId, &bool)| spec.refresh == CacheRefresh::Periodic || **is_connected;
-        let count = self.pods.iter().filter(is_used).count();
+        let count = self.connected_by_pod.iter().filter(is_used).count();
         if count == 0 {
             let loss = if target.backends.is_name_unresolvable(target.app) { Loss::Dns } else { Loss::NoEndpoint };
             return ConnectOutcomes::always_failing((None, loss));
         }
         let mut picks = ConnectOutcomes::default();
-        for (pod, _) in self.pods.iter().filter(is_used) {
+        for (pod, _) in self.connected_by_pod.iter().filter(is_used) {
             picks.add_outcome_for_pod(
                 ConnectionPath { via: Some(target.node), pod: *pod },
                 1.0 / count as f64,

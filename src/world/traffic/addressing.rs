@@ -4,7 +4,7 @@ use super::address_cache::AddressCaches;
 use super::backends::Backends;
 use super::dns::DnsQueryState;
 use super::groups::ClientGroup;
-use super::view::RoutingTables;
+use super::routing_tables::RoutingTables;
 use crate::base::Time;
 use crate::world::ids::NodeId;
 use crate::world::messages::effects::Ctx;
@@ -25,7 +25,7 @@ impl AddressingState {
         }
     }
 
-    pub(super) fn query_flows(&self) -> Option<&DnsQueryState> {
+    pub(super) fn dns_query_state(&self) -> Option<&DnsQueryState> {
         match self {
             AddressingState::DnsQueries(flows) => Some(flows),
             AddressingState::Cached(_) => None,
@@ -49,17 +49,20 @@ impl ClientGroup {
         let client = &mut self.clients[client_index];
         match self.addressing.as_deref_mut() {
             Some(AddressingState::DnsQueries(flows)) => {
-                client.picks.recompute_from_node(node, self.app, views, backends);
+                client.connect_outcomes.recompute_from_node(node, self.app, views, backends);
                 if let Some(rules) = views.node_view(node, self.app) {
                     flows.apply_stale_conntrack(client, rules, rate, backends, ctx);
                 }
             }
-            Some(AddressingState::Cached(caches)) => caches.update(client, node, self.app, backends, ctx),
+            Some(AddressingState::Cached(caches)) => {
+                caches.refresh_client_addresses(client, node, self.app, backends, ctx)
+            }
             None => {}
         }
     }
 
-    /// Completes a refresh of the group's clients. Returns the time of the next DNS lookup if it needs a new timer.
+    /// Completes an update of the group's DNS clients. Returns the time of the next DNS lookup if a new timer is
+    /// needed.
     #[inline(never)]
     pub(super) fn finish_dns_client_refresh(&mut self, now: Time) -> Option<Time> {
         match self.addressing.as_deref_mut()? {
@@ -67,7 +70,7 @@ impl ClientGroup {
                 flows.update_delayed_clients(&self.clients, now);
                 None
             }
-            AddressingState::Cached(caches) => caches.prune_and_next_lookup_time(&self.clients),
+            AddressingState::Cached(caches) => caches.prune_and_get_next_lookup_time(&self.clients),
         }
     }
 }

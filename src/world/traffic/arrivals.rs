@@ -11,34 +11,35 @@ pub(super) struct ArrivalProcess {
     /// The current request rate.
     pub(super) rate: Rate,
     /// When the current rate took effect. Evenly spaced arrivals are counted from this time.
-    since: Time,
+    rate_since: Time,
     /// Offset of the first evenly spaced arrival from `since`.
-    phase: Span,
+    first_arrival_offset: Span,
     /// Number of rate changes so far. Keys the random sample for `phase`.
-    changes: u64,
+    rate_changes: u64,
 }
 
 impl ArrivalProcess {
     pub(super) fn new(spec: &GroupSpec, name: Name, draws: &Draws, now: Time) -> ArrivalProcess {
-        let mut clock = ArrivalProcess { rate: Rate::ZERO, since: now, phase: Span::ZERO, changes: 0 };
+        let mut clock =
+            ArrivalProcess { rate: Rate::ZERO, rate_since: now, first_arrival_offset: Span::ZERO, rate_changes: 0 };
         clock.update_rate(spec, name, draws, now);
         clock
     }
     /// Switches to the request rate that applies from `now` on.
     pub(super) fn update_rate(&mut self, spec: &GroupSpec, name: Name, draws: &Draws, now: Time) {
         self.rate = spec.rate_at(now);
-        self.since = now;
+        self.rate_since = now;
         let gap = self.rate.gap();
-        self.phase = if gap == Span::FOREVER {
+        self.first_arrival_offset = if gap == Span::FOREVER {
             Span::ZERO
         } else {
-            draws.at(Purpose::Arrivals as u16, name.part(0), self.changes).span_below(gap)
+            draws.at(Purpose::Arrivals as u16, name.part(0), self.rate_changes).span_below(gap)
         };
-        self.changes += 1;
+        self.rate_changes += 1;
     }
     /// Whether the request rate changed exactly at `now`.
     pub(super) fn rate_changed_at(&self, now: Time) -> bool {
-        self.since == now
+        self.rate_since == now
     }
     /// Samples the number of requests sent between `from` and `to` at the current rate.
     pub(super) fn sample_count(&self, arrivals: Arrivals, from: Time, to: Time, draw: &mut Draw) -> u64 {
@@ -70,12 +71,17 @@ impl ArrivalProcess {
             }
             Arrivals::Constant => {
                 let scaled = u128::from(requests_sent) * 1_000_000_000 * 1_000_000 / u128::from(self.rate.micros());
-                Some((self.since + self.phase + Span::nanos(u64::try_from(scaled).unwrap_or(u64::MAX))).max(now))
+                Some(
+                    (self.rate_since
+                        + self.first_arrival_offset
+                        + Span::nanos(u64::try_from(scaled).unwrap_or(u64::MAX)))
+                    .max(now),
+                )
             }
         }
     }
     fn arrivals_before(&self, at: Time) -> u64 {
-        let first = self.since + self.phase;
+        let first = self.rate_since + self.first_arrival_offset;
         if at <= first { 0 } else { self.rate.events_before(Time::ZERO + at.since(first)) }
     }
 }
@@ -106,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rate_wave_keeps_its_mean_and_amplitude() {
+    fn a_sinusoidal_request_rate_keeps_its_mean_and_amplitude() {
         let wave = Wave { period: Span::mins(16), amplitude: Ratio::from_ppm(500_000) };
         let spec = GroupSpec { wave: Some(wave), ..client_group() };
         let rates: Vec<f64> = (0..16).map(|m| spec.rate_at(Time::ZERO + Span::mins(m)).as_f64()).collect();

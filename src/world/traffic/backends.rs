@@ -14,33 +14,33 @@ use crate::world::tables::serving::Serving;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Backends {
     pub(super) pods: IdVec<PodId, PodProcess>,
-    sorts: IdVec<SetId, ServingProfile>,
-    machines: IdVec<NodeId, NodeState>,
-    of_pool: IdVec<PoolId, IdSet<NodeId>>,
+    serving_profiles: IdVec<SetId, ServingProfile>,
+    nodes: IdVec<NodeId, NodeState>,
+    nodes_by_pool: IdVec<PoolId, IdSet<NodeId>>,
     /// Nodes that have both power and a network link.
-    linked: IdSet<NodeId>,
+    connected_nodes: IdSet<NodeId>,
     /// Each workload's pods in state `Serving::Open`, in the order they opened. Tracked only for workloads whose pods
     /// act as clients.
-    open: IdVec<AppId, Option<Vec<PodId>>>,
+    accepting_pods: IdVec<AppId, Option<Vec<PodId>>>,
     /// The targets of each load balancer that has clients.
     balancers: IdVec<AppId, Option<CopyOnWrite<BalancerTargets>>>,
     /// Whether the CPUs shared by all hosts are contended.
-    pub(super) works: bool,
+    pub(super) cpus_contended: bool,
     /// Whether cluster DNS is down.
-    pub(super) nameless: bool,
+    pub(super) dns_down: bool,
     /// The workloads of cluster DNS while none of their pods answers. Otherwise empty.
     pub(super) stopped_dns: Vec<AppId>,
     /// Whether any ReplicaSet seen so far returns errors, or a replicated application may do so.
-    pub(super) flawed: bool,
-    /// How the workloads of replicated applications treat requests.
-    pub(super) access: std::collections::BTreeMap<AppId, crate::world::tables::access::AppAvailability>,
+    pub(super) may_return_errors: bool,
+    /// For each workload of a replicated application, which of its pods can currently serve requests.
+    pub(super) availability: std::collections::BTreeMap<AppId, crate::world::tables::app_availability::AppAvailability>,
     /// Whether any ReplicaSet seen so far is slower than its workload's configured latency.
-    pub(super) slowed: bool,
+    pub(super) has_slow_replica_set: bool,
     /// Whether any pod has ever been warming up or on a CPU-starved node.
-    pub(super) paced: bool,
+    pub(super) has_had_slow_pod: bool,
     /// Forces per-pod request shares even for very large workloads, so that tests can check that the equal-share
     /// optimization does not change outcomes.
-    pub(super) lists: bool,
+    pub(super) forces_per_pod_shares: bool,
 }
 
 /// The state of a pod's process. Kept to 12 bytes, because entries of deleted pods stay for the whole run.
@@ -48,64 +48,69 @@ pub(super) struct Backends {
 pub(super) struct PodProcess {
     pub(super) set: SetId,
     /// Packed field: the `ServingSpeed` in the top two bits and the node ID in the rest.
-    pace_and_node: u32,
-    number: u16,
+    speed_and_node: u32,
+    generation: u16,
     pub(super) serving: Serving,
-    pub(super) life: ProcessStage,
+    pub(super) stage: ProcessStage,
 }
 
-const NODE_BITS: u32 = 30;
+const NODE_ID_BITS: u32 = 30;
 /// Sentinel node ID for an unbound pod. No run has this many nodes.
-const NO_NODE: u32 = (1 << NODE_BITS) - 1;
+const NO_NODE: u32 = (1 << NODE_ID_BITS) - 1;
 
 /// How fast a process serves requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ServingSpeed {
     /// Still in its warm-up period, so requests take twice as long.
-    Warming = 0,
+    WarmingUp = 0,
     /// On a CPU-starved node, so requests take twice as long.
-    Slow = 1,
+    CpuStarved = 1,
     /// Serving at full speed.
-    Warm = 2,
+    Full = 2,
 }
 
 impl PodProcess {
     /// Returns the state of a pod whose process has not started.
     fn not_started(set: SetId) -> PodProcess {
-        let pace_and_node = (ServingSpeed::Warm as u32) << NODE_BITS | NO_NODE;
-        PodProcess { set, pace_and_node, number: 0, serving: Serving::Silent, life: ProcessStage::None }
+        let pace_and_node = (ServingSpeed::Full as u32) << NODE_ID_BITS | NO_NODE;
+        PodProcess {
+            set,
+            speed_and_node: pace_and_node,
+            generation: 0,
+            serving: Serving::Silent,
+            stage: ProcessStage::None,
+        }
     }
     /// Returns the node that the pod is bound to.
     pub(super) fn node(self) -> Option<NodeId> {
-        let node = self.pace_and_node & NO_NODE;
+        let node = self.speed_and_node & NO_NODE;
         (node != NO_NODE).then_some(NodeId(node))
     }
     fn bind(&mut self, node: Option<NodeId>) {
         let node = node.map_or(NO_NODE, |node| node.0.min(NO_NODE));
-        self.pace_and_node = self.pace_and_node & !NO_NODE | node;
+        self.speed_and_node = self.speed_and_node & !NO_NODE | node;
     }
     pub(super) fn speed(self) -> ServingSpeed {
-        match self.pace_and_node >> NODE_BITS {
-            0 => ServingSpeed::Warming,
-            1 => ServingSpeed::Slow,
-            _ => ServingSpeed::Warm,
+        match self.speed_and_node >> NODE_ID_BITS {
+            0 => ServingSpeed::WarmingUp,
+            1 => ServingSpeed::CpuStarved,
+            _ => ServingSpeed::Full,
         }
     }
     pub(super) fn set_speed(&mut self, speed: ServingSpeed) {
-        self.pace_and_node = self.pace_and_node & NO_NODE | (speed as u32) << NODE_BITS;
+        self.speed_and_node = self.speed_and_node & NO_NODE | (speed as u32) << NODE_ID_BITS;
     }
-    /// Whether the process serves at full speed.
     pub(super) fn is_at_full_speed(self) -> bool {
-        self.speed() == ServingSpeed::Warm
+        self.speed() == ServingSpeed::Full
     }
     /// Returns the process generation, which increases on every start and exit. Events for older generations are
     /// ignored.
     pub(super) fn generation(self) -> u32 {
-        u32::from(self.number)
+        u32::from(self.generation)
     }
     /// Increments the process generation, which invalidates the process's pending events.
     pub(super) fn bump_generation(&mut self) {
-        self.number = self.number.wrapping_add(1);
+        self.generation = self.generation.wrapping_add(1);
     }
 }
 
@@ -114,11 +119,11 @@ impl PodProcess {
 pub(super) struct ServingProfile {
     pub(super) app: AppId,
     /// The fraction of requests that the pods answer with an error.
-    pub(super) errors: f64,
+    pub(super) error_fraction: f64,
     /// Multiplier on the workload's service time; 1 is normal.
-    pub(super) slower: u32,
+    pub(super) slowdown_factor: u32,
     /// Whether the pods' processes never start listening.
-    pub(super) deaf: bool,
+    pub(super) never_listens: bool,
 }
 
 impl ServingProfile {
@@ -128,9 +133,9 @@ impl ServingProfile {
         let flaw = if object.template > 0 { app.flaw } else { FlawSpec::NONE };
         ServingProfile {
             app: object.app,
-            errors: flaw.errors.as_f64(),
-            slower: flaw.slower.max(1),
-            deaf: flaw.never_ready || app.rollout.never_listens(object.template),
+            error_fraction: flaw.errors.as_f64(),
+            slowdown_factor: flaw.slower.max(1),
+            never_listens: flaw.never_ready || app.rollout.never_listens(object.template),
         }
     }
 }
@@ -145,7 +150,7 @@ pub(super) enum ProcessStage {
     /// The process is listening for connections.
     Running,
     /// The process is draining: the next response on each connection announces that the connection will close.
-    Announcing,
+    Draining,
     /// The process has stopped accepting connections and is finishing in-flight requests.
     Closing,
 }
@@ -172,17 +177,18 @@ impl NodeState {
 /// How a pod responds to a new connection: it accepts, refuses or drops the packets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ConnectResponse {
-    Serves,
-    Refuses,
-    Silent,
+    Accept,
+    Refuse,
+    DropPackets,
 }
 
 impl Backends {
     pub(super) fn new(ctx: &Ctx<'_>) -> Backends {
-        let mut backends = Backends { open: ctx.spec.apps.iter().map(|_| None).collect(), ..Backends::default() };
+        let mut backends =
+            Backends { accepting_pods: ctx.spec.apps.iter().map(|_| None).collect(), ..Backends::default() };
         for group in ctx.spec.groups.iter() {
             if let Place::App(app) = group.place {
-                backends.open[app] = Some(Vec::new());
+                backends.accepting_pods[app] = Some(Vec::new());
             }
         }
         backends.add_new_nodes(ctx);
@@ -190,22 +196,22 @@ impl Backends {
     }
     /// Adds entries for new nodes. They have no name until `set_node_identity` is called.
     pub(super) fn add_new_nodes(&mut self, ctx: &Ctx<'_>) {
-        while self.machines.len() < ctx.net.len() {
-            let node = NodeId::from_index(self.machines.len());
+        while self.nodes.len() < ctx.net.len() {
+            let node = NodeId::from_index(self.nodes.len());
             let machine = NodeState { name: Name::default(), pool: None, host: ctx.net.host(node), pods: Vec::new() };
-            self.machines.push(machine);
+            self.nodes.push(machine);
             self.set_host_state(node, ctx.net.host(node));
         }
     }
     pub(super) fn set_node_identity(&mut self, node: NodeId, name: Name, pool: Option<PoolId>) {
-        let machine = &mut self.machines[node];
+        let machine = &mut self.nodes[node];
         (machine.name, machine.pool) = (name, pool);
         if let Some(pool) = pool {
-            self.of_pool.entry(pool, IdSet::default()).set_membership(node, true);
+            self.nodes_by_pool.entry(pool, IdSet::default()).set_membership(node, true);
         }
     }
     pub(super) fn node_name(&self, node: NodeId) -> Name {
-        self.machines[node].name
+        self.nodes[node].name
     }
     /// Adds an entry for the pod if needed, and records the node that it is bound to.
     pub(super) fn track_pod(&mut self, pod: PodId, ctx: &Ctx<'_>) {
@@ -224,23 +230,23 @@ impl Backends {
         let node = ctx.store.pods().now(pod).node;
         self.pods[pod].bind(node);
         if let Some(node) = node
-            && !self.machines[node].pods.contains(&pod)
+            && !self.nodes[node].pods.contains(&pod)
         {
-            push_growing_in_small_steps(&mut self.machines[node].pods, pod);
+            push_growing_in_small_steps(&mut self.nodes[node].pods, pod);
         }
     }
     fn track_replica_set(&mut self, set: SetId, ctx: &Ctx<'_>) {
-        while self.sorts.len() <= set.index() {
-            self.sorts.push(ServingProfile::for_replica_set(SetId::from_index(self.sorts.len()), ctx));
+        while self.serving_profiles.len() <= set.index() {
+            self.serving_profiles
+                .push(ServingProfile::for_replica_set(SetId::from_index(self.serving_profiles.len()), ctx));
         }
-        self.flawed |= self.sorts[set].errors > 0.0;
-        self.slowed |= self.sorts[set].slower > 1;
+        self.may_return_errors |= self.serving_profiles[set].error_fraction > 0.0;
+        self.has_slow_replica_set |= self.serving_profiles[set].slowdown_factor > 1;
     }
     /// Returns the serving properties of the pod's ReplicaSet.
     pub(super) fn serving_profile(&self, pod: PodId) -> ServingProfile {
-        self.sorts[self.pods[pod].set]
+        self.serving_profiles[self.pods[pod].set]
     }
-    /// Returns the pod's workload.
     pub(super) fn workload_of(&self, pod: PodId) -> AppId {
         self.serving_profile(pod).app
     }
@@ -248,23 +254,23 @@ impl Backends {
         let app = self.workload_of(pod);
         let process = &mut self.pods[pod];
         let before = std::mem::replace(&mut process.serving, serving);
-        if let Some(open) = &mut self.open[app] {
+        if let Some(open) = &mut self.accepting_pods[app] {
             if before == Serving::Open {
                 open.retain(|other| *other != pod);
             }
             open.extend((serving == Serving::Open).then_some(pod));
         }
         if let (Serving::Silent, Some(node)) = (serving, process.node()) {
-            self.machines[node].remove_pod(pod);
+            self.nodes[node].remove_pod(pod);
         }
     }
     /// Returns the workload's pods that accept connections and are not shutting down. Empty unless its pods act as
     /// clients.
     pub(super) fn accepting_pods(&self, app: AppId) -> &[PodId] {
-        self.open[app].as_deref().unwrap_or_default()
+        self.accepting_pods[app].as_deref().unwrap_or_default()
     }
-    pub(super) fn add_balancer(&mut self, app: AppId, classes: BalancerTargets) {
-        *self.balancers.entry(app, None) = Some(classes.into());
+    pub(super) fn add_balancer(&mut self, app: AppId, targets: BalancerTargets) {
+        *self.balancers.entry(app, None) = Some(targets.into());
     }
     /// Returns the targets of the workload's load balancer, if it has clients.
     pub(super) fn balancer_targets(&self, app: AppId) -> Option<&BalancerTargets> {
@@ -280,63 +286,62 @@ impl Backends {
     }
     /// Returns the pods that have a sandbox on the node.
     pub(super) fn pods_on(&self, node: NodeId) -> &[PodId] {
-        &self.machines[node].pods
+        &self.nodes[node].pods
     }
     pub(super) fn host_state(&self, node: NodeId) -> Host {
-        self.machines[node].host
+        self.nodes[node].host
     }
     pub(super) fn set_host_state(&mut self, node: NodeId, host: Host) {
-        self.machines[node].host = host;
-        self.linked.set_membership(node, host.powered && host.linked);
+        self.nodes[node].host = host;
+        self.connected_nodes.set_membership(node, host.powered && host.linked);
     }
     /// Returns the node pool's powered-on nodes.
-    pub(super) fn powered_nodes(&self, pool: PoolId) -> impl Iterator<Item = NodeId> + '_ {
-        self.of_pool
+    pub(super) fn powered_on_nodes(&self, pool: PoolId) -> impl Iterator<Item = NodeId> + '_ {
+        self.nodes_by_pool
             .get(pool)
             .into_iter()
             .flat_map(IdSet::iter)
             .filter(move |node| self.is_powered_in_pool(*node, pool))
     }
-    /// Whether the node belongs to the node pool.
     pub(super) fn is_in_pool(&self, node: NodeId, pool: PoolId) -> bool {
-        self.machines[node].pool == Some(pool)
+        self.nodes[node].pool == Some(pool)
     }
     /// Whether the node belongs to the node pool and is powered on.
     pub(super) fn is_powered_in_pool(&self, node: NodeId, pool: PoolId) -> bool {
-        let machine = &self.machines[node];
+        let machine = &self.nodes[node];
         machine.pool == Some(pool) && machine.host.powered
     }
-    fn is_connected(&self, node: NodeId) -> bool {
-        self.linked.contains(node)
+    fn is_node_reachable(&self, node: NodeId) -> bool {
+        self.connected_nodes.contains(node)
     }
     /// Returns how the pod responds to a connection from or through node `source_node` (`None`: directly from outside
     /// the cluster). Traffic within one node needs no network link.
     #[inline(always)]
     pub(super) fn connect_response(&self, source_node: Option<NodeId>, pod: PodId) -> ConnectResponse {
-        let Some(process) = self.pods.get(pod) else { return ConnectResponse::Silent };
-        let Some(node) = process.node() else { return ConnectResponse::Silent };
+        let Some(process) = self.pods.get(pod) else { return ConnectResponse::DropPackets };
+        let Some(node) = process.node() else { return ConnectResponse::DropPackets };
         let reached = match source_node {
-            Some(source_node) if source_node == node => self.machines[node].host.powered,
-            Some(source_node) => self.is_connected(source_node) && self.is_connected(node),
-            None => self.is_connected(node),
+            Some(source_node) if source_node == node => self.nodes[node].host.powered,
+            Some(source_node) => self.is_node_reachable(source_node) && self.is_node_reachable(node),
+            None => self.is_node_reachable(node),
         };
         match process.serving {
-            _ if !reached => ConnectResponse::Silent,
-            Serving::Silent => ConnectResponse::Silent,
-            Serving::Refusing | Serving::Closing => ConnectResponse::Refuses,
-            Serving::Open | Serving::Leaving => ConnectResponse::Serves,
+            _ if !reached => ConnectResponse::DropPackets,
+            Serving::Silent => ConnectResponse::DropPackets,
+            Serving::Refusing | Serving::Closing => ConnectResponse::Refuse,
+            Serving::Open | Serving::Leaving => ConnectResponse::Accept,
         }
     }
     /// Whether clients cannot resolve the name of the workload's Service. The DNS Service itself is reached by address.
     #[inline]
     pub(super) fn is_name_unresolvable(&self, app: AppId) -> bool {
-        self.nameless || !self.stopped_dns.is_empty() && !self.stopped_dns.contains(&app)
+        self.dns_down || !self.stopped_dns.is_empty() && !self.stopped_dns.contains(&app)
     }
     /// Whether the node is reachable from outside the cluster.
     pub(super) fn is_externally_reachable(&self, node: NodeId) -> bool {
-        self.is_connected(node)
+        self.is_node_reachable(node)
     }
     pub(super) fn is_announcing_shutdown(&self, pod: PodId) -> bool {
-        self.pods[pod].life == ProcessStage::Announcing
+        self.pods[pod].stage == ProcessStage::Draining
     }
 }

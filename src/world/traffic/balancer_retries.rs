@@ -3,36 +3,36 @@
 //! A refused attempt takes no time, and an unanswered one takes the load balancer's connect timeout. The request is
 //! lost if the client times out first. Requests sent on an established connection cannot be retried on another target.
 
-use super::cuts::InFlightOutcome;
-use super::exposure::LossRisk;
+use super::connect_outcomes::ConnectOutcomes;
 use super::groups::ClientGroup;
-use super::picks::ConnectOutcomes;
+use super::interruptions::InFlightOutcome;
+use super::time_at_risk::LossRisk;
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::Loss;
 use crate::world::spec::{Connections, Place};
 
 /// The probabilities with which a load balancer target fails a new connection.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub(super) struct FailureOdds {
+pub(super) struct ConnectFailureProbabilities {
     /// Probability that the connection is refused.
-    refuses: f64,
+    refused: f64,
     /// Probability that the connection times out.
-    silent: f64,
+    timed_out: f64,
 }
 
-impl FailureOdds {
+impl ConnectFailureProbabilities {
     /// Computes a target's failure probabilities. `loss_fractions` and `target_fraction` are both fractions of all
     /// connections.
-    pub(super) fn from_losses(loss_fractions: &[(LossRisk, f64)], target_fraction: f64) -> FailureOdds {
+    pub(super) fn from_losses(loss_fractions: &[(LossRisk, f64)], target_fraction: f64) -> ConnectFailureProbabilities {
         let part = |silent: bool| {
             let loss_fractions = loss_fractions.iter().filter(|((_, loss), _)| (*loss == Loss::BlackHole) == silent);
             loss_fractions.map(|(_, part)| part / target_fraction).sum::<f64>().min(1.0)
         };
-        FailureOdds { refuses: part(false), silent: part(true) }
+        ConnectFailureProbabilities { refused: part(false), timed_out: part(true) }
     }
 
     /// Adds `count` targets with these probabilities to a list of distinct probabilities and their target counts.
-    pub(super) fn add_to_target_counts(self, targets: &mut Vec<(FailureOdds, usize)>, count: usize) {
+    pub(super) fn add_to_target_counts(self, targets: &mut Vec<(ConnectFailureProbabilities, usize)>, count: usize) {
         match targets.iter_mut().find(|(other, _)| *other == self) {
             Some((_, known)) => *known += count,
             None => targets.push((self, count)),
@@ -40,25 +40,25 @@ impl FailureOdds {
     }
 }
 
-/// `failing[n * columns + k]` is the probability that the first n attempts all fail, k of them by timeout, averaged
-/// over all choices of n distinct targets.
-struct RetryTable {
-    failing: Vec<f64>,
+/// Failure probabilities of load balancer retries. `failing[n * columns + k]` is the probability that the first n
+/// attempts all fail, k of them by timeout, averaged over all choices of n distinct targets.
+struct BalancerRetryProbabilities {
+    failure_probabilities: Vec<f64>,
     columns: usize,
-    targets: usize,
+    target_count: usize,
 }
 
-impl RetryTable {
-    /// Adds `count` targets that fail alike. The number of them among n chosen targets is hypergeometric.
-    fn add_targets(&mut self, failure_odds: FailureOdds, count: usize) {
-        let (columns, before, all) = (self.columns, self.targets, self.targets + count);
-        let rows = (self.failing.len() / columns).min(all + 1);
+impl BalancerRetryProbabilities {
+    /// Adds `count` targets with the same failure probabilities. Their number among n chosen targets is hypergeometric.
+    fn add_targets(&mut self, failure_odds: ConnectFailureProbabilities, count: usize) {
+        let (columns, before, all) = (self.columns, self.target_count, self.target_count + count);
+        let rows = (self.failure_probabilities.len() / columns).min(all + 1);
         // In each round of the loop below, `new` of the chosen targets are newly added ones. `given` holds the failure
         // probabilities under that condition, and `chance` the probability of the condition for each number of chosen
         // targets.
-        let mut given = self.failing.clone();
+        let mut given = self.failure_probabilities.clone();
         let mut chance = vec![0.0; rows];
-        self.failing.fill(0.0);
+        self.failure_probabilities.fill(0.0);
         for new in 0..rows.min(count + 1) {
             // The values of `chance[chosen - 1]` for `new - 1` and for `new`.
             let (mut with_fewer, mut with_same) = (0.0, 0.0);
@@ -71,29 +71,35 @@ impl RetryTable {
                 };
                 with_fewer = std::mem::replace(chance, with_same);
                 let row = chosen * columns..(chosen + 1) * columns;
-                row.for_each(|cell| self.failing[cell] += given[cell] * with_same);
+                row.for_each(|cell| self.failure_probabilities[cell] += given[cell] * with_same);
             }
             for cell in (columns..rows * columns).rev() {
-                let timed_out = if cell % columns > 0 { given[cell - columns - 1] * failure_odds.silent } else { 0.0 };
-                given[cell] = given[cell - columns] * failure_odds.refuses + timed_out;
+                let timed_out =
+                    if cell % columns > 0 { given[cell - columns - 1] * failure_odds.timed_out } else { 0.0 };
+                given[cell] = given[cell - columns] * failure_odds.refused + timed_out;
             }
             given[..columns].fill(0.0);
         }
-        self.targets = all;
+        self.target_count = all;
     }
 }
 
 /// Returns the probabilities that a connection is finally refused and that it times out. The load balancer tries up to
 /// `tries` distinct targets in random order, and the client can wait through `max_timeouts` connect timeouts.
-fn loss_probabilities(targets: &[(FailureOdds, usize)], tries: u32, max_timeouts: u64) -> (f64, f64) {
+fn loss_probabilities(targets: &[(ConnectFailureProbabilities, usize)], tries: u32, max_timeouts: u64) -> (f64, f64) {
     let tries = (tries as usize).min(targets.iter().map(|(_, count)| count).sum());
     let patience = max_timeouts.min(tries as u64) as usize;
     let columns = patience + 2;
-    let mut attempts = RetryTable { failing: vec![0.0; (tries + 1) * columns], columns, targets: 0 };
-    attempts.failing[0] = 1.0;
+    let mut attempts = BalancerRetryProbabilities {
+        failure_probabilities: vec![0.0; (tries + 1) * columns],
+        columns,
+        target_count: 0,
+    };
+    attempts.failure_probabilities[0] = 1.0;
     targets.iter().for_each(|(fails, count)| attempts.add_targets(*fails, *count));
-    let failing: Vec<&[f64]> = attempts.failing.chunks(columns).collect();
-    // Any attempt is equally likely to be the last. The client gives up during timeout number `patience + 1`.
+    let failing: Vec<&[f64]> = attempts.failure_probabilities.chunks(columns).collect();
+    // Any attempt is equally likely to be the last. `patience` is the number of connect timeouts that the client can
+    // wait through; it gives up during the next one.
     let given_up = |tried: usize| failing[tried][patience + 1] * (patience + 1) as f64 / tried as f64;
     let in_silence = |silent: usize| failing[tries][silent] * silent as f64 / tries as f64;
     let silenced = (1..=tries).map(given_up).sum::<f64>() + (0..=patience).map(in_silence).sum::<f64>();
@@ -104,25 +110,31 @@ fn loss_probabilities(targets: &[(FailureOdds, usize)], tries: u32, max_timeouts
 
 impl ConnectOutcomes {
     /// Adjusts the outcome probabilities for a load balancer that tries up to `tries` targets per connection.
-    pub(super) fn apply_balancer_retries(&mut self, targets: &[(FailureOdds, usize)], tries: u32, max_timeouts: u64) {
-        if self.bad.is_empty() {
+    pub(super) fn apply_balancer_retries(
+        &mut self,
+        targets: &[(ConnectFailureProbabilities, usize)],
+        tries: u32,
+        max_timeouts: u64,
+    ) {
+        if self.failures.is_empty() {
             return;
         }
         let is_silent = |((_, loss), _): &(LossRisk, f64)| *loss == Loss::BlackHole;
-        let sum =
-            |silent: bool| self.bad.iter().filter(|bad| is_silent(bad) == silent).map(|(_, part)| part).sum::<f64>();
+        let sum = |silent: bool| {
+            self.failures.iter().filter(|bad| is_silent(bad) == silent).map(|(_, part)| part).sum::<f64>()
+        };
         let (refused_once, silenced_once) = (sum(false), sum(true));
         let (refused, silenced) = loss_probabilities(targets, tries, max_timeouts);
         let of = |now: f64, once: f64| if once > 0.0 { now / once } else { 0.0 };
         let (refused_left, silenced_left) = (of(refused, refused_once), of(silenced, silenced_once));
-        for bad in &mut self.bad {
+        for bad in &mut self.failures {
             bad.1 *= if is_silent(bad) { silenced_left } else { refused_left };
         }
-        self.hides_failures = self.bad.iter().any(|(_, part)| *part <= 0.0);
-        self.bad.retain(|(_, part)| *part > 0.0);
-        let served: f64 = self.good.iter().map(|(_, part)| part).sum();
+        self.retries_hide_failures = self.failures.iter().any(|(_, part)| *part <= 0.0);
+        self.failures.retain(|(_, part)| *part > 0.0);
+        let served: f64 = self.successes.iter().map(|(_, part)| part).sum();
         let more = of(1.0 - refused - silenced, served);
-        self.good.iter_mut().for_each(|(_, part)| *part *= more);
+        self.successes.iter_mut().for_each(|(_, part)| *part *= more);
     }
 }
 
@@ -137,8 +149,8 @@ impl ClientGroup {
         };
         let Some(balancer) = balancer else { return outcome };
         match outcome {
-            InFlightOutcome::Lost(Loss::Refused) if balancer.next_tries > 0 => InFlightOutcome::Repeated,
-            InFlightOutcome::Lost(Loss::BlackHole) if balancer.silences(spec.timeout) > 0 => InFlightOutcome::Repeated,
+            InFlightOutcome::Lost(Loss::Refused) if balancer.next_tries > 0 => InFlightOutcome::Resent,
+            InFlightOutcome::Lost(Loss::BlackHole) if balancer.silences(spec.timeout) > 0 => InFlightOutcome::Resent,
             _ => outcome,
         }
     }
@@ -148,18 +160,19 @@ impl ClientGroup {
 mod tests {
     use super::*;
 
-    const HEALTHY: FailureOdds = FailureOdds { refuses: 0.0, silent: 0.0 };
-    const REFUSING: FailureOdds = FailureOdds { refuses: 1.0, silent: 0.0 };
-    const UNRESPONSIVE: FailureOdds = FailureOdds { refuses: 0.0, silent: 1.0 };
+    const HEALTHY_TARGET: ConnectFailureProbabilities = ConnectFailureProbabilities { refused: 0.0, timed_out: 0.0 };
+    const REFUSING_TARGET: ConnectFailureProbabilities = ConnectFailureProbabilities { refused: 1.0, timed_out: 0.0 };
+    const UNRESPONSIVE_TARGET: ConnectFailureProbabilities =
+        ConnectFailureProbabilities { refused: 0.0, timed_out: 1.0 };
 
-    fn loss_probabilities(targets: &[FailureOdds], tries: u32, max_timeouts: u64) -> (f64, f64) {
+    fn loss_probabilities(targets: &[ConnectFailureProbabilities], tries: u32, max_timeouts: u64) -> (f64, f64) {
         let mut distinct = Vec::new();
         targets.iter().for_each(|fails| fails.add_to_target_counts(&mut distinct, 1));
         super::loss_probabilities(&distinct, tries, max_timeouts)
     }
 
     /// Enumerates every order in which the load balancer can try the targets.
-    fn losses_by_enumeration(targets: &[FailureOdds], tries: u32, max_timeouts: u64) -> (f64, f64) {
+    fn losses_by_enumeration(targets: &[ConnectFailureProbabilities], tries: u32, max_timeouts: u64) -> (f64, f64) {
         let (mut refused, mut silenced) = (0.0, 0.0);
         for (index, target) in targets.iter().enumerate() {
             let rest = [&targets[..index], &targets[index + 1..]].concat();
@@ -168,8 +181,8 @@ mod tests {
             };
             let after_refusal = retry(max_timeouts).unwrap_or((1.0, 0.0));
             let after_timeout = max_timeouts.checked_sub(1).and_then(retry).unwrap_or((0.0, 1.0));
-            refused += target.refuses * after_refusal.0 + target.silent * after_timeout.0;
-            silenced += target.refuses * after_refusal.1 + target.silent * after_timeout.1;
+            refused += target.refused * after_refusal.0 + target.timed_out * after_timeout.0;
+            silenced += target.refused * after_refusal.1 + target.timed_out * after_timeout.1;
         }
         (refused / targets.len() as f64, silenced / targets.len() as f64)
     }
@@ -181,14 +194,14 @@ mod tests {
             tries in 1_u32..5,
             max_timeouts in 0_u64..4,
         ) {
-            let all = [HEALTHY, REFUSING, UNRESPONSIVE, FailureOdds { refuses: 0.25, silent: 0.5 }];
-            let targets: Vec<FailureOdds> = kinds.into_iter().map(|kind| all[kind]).collect();
+            let all = [HEALTHY_TARGET, REFUSING_TARGET, UNRESPONSIVE_TARGET, ConnectFailureProbabilities { refused: 0.25, timed_out: 0.5 }];
+            let targets: Vec<ConnectFailureProbabilities> = kinds.into_iter().map(|kind| all[kind]).collect();
             assert_lost(&targets, tries, max_timeouts, losses_by_enumeration(&targets, tries, max_timeouts));
         }
     }
 
     #[track_caller]
-    fn assert_lost(targets: &[FailureOdds], tries: u32, max_timeouts: u64, expected: (f64, f64)) {
+    fn assert_lost(targets: &[ConnectFailureProbabilities], tries: u32, max_timeouts: u64, expected: (f64, f64)) {
         let (refused, silenced) = expected;
         let (was_refused, was_silenced) = loss_probabilities(targets, tries, max_timeouts);
         let near = |one: f64, other: f64| (one - other).abs() < 1e-12;
@@ -197,32 +210,37 @@ mod tests {
 
     #[test]
     fn one_bad_target_loses_nothing_if_the_load_balancer_retries() {
-        assert_eq!(loss_probabilities(&[HEALTHY, REFUSING, HEALTHY], 2, 0), (0.0, 0.0));
-        assert_eq!(loss_probabilities(&[HEALTHY, UNRESPONSIVE, HEALTHY], 2, 1), (0.0, 0.0));
-        assert_lost(&[HEALTHY, REFUSING, HEALTHY], 1, 0, (1.0 / 3.0, 0.0));
+        assert_eq!(loss_probabilities(&[HEALTHY_TARGET, REFUSING_TARGET, HEALTHY_TARGET], 2, 0), (0.0, 0.0));
+        assert_eq!(loss_probabilities(&[HEALTHY_TARGET, UNRESPONSIVE_TARGET, HEALTHY_TARGET], 2, 1), (0.0, 0.0));
+        assert_lost(&[HEALTHY_TARGET, REFUSING_TARGET, HEALTHY_TARGET], 1, 0, (1.0 / 3.0, 0.0));
     }
 
     #[test]
     fn unresponsive_targets_lose_requests_when_the_client_times_out_first() {
-        assert_lost(&[HEALTHY, UNRESPONSIVE, HEALTHY], 3, 0, (0.0, 1.0 / 3.0));
+        assert_lost(&[HEALTHY_TARGET, UNRESPONSIVE_TARGET, HEALTHY_TARGET], 3, 0, (0.0, 1.0 / 3.0));
         // The two unresponsive targets come first in one of six cases, and the client cannot wait through a second
         // timeout.
-        assert_lost(&[HEALTHY, UNRESPONSIVE, HEALTHY, UNRESPONSIVE], 3, 1, (0.0, 1.0 / 6.0));
-        assert_lost(&[HEALTHY, UNRESPONSIVE, HEALTHY, UNRESPONSIVE], 3, 2, (0.0, 0.0));
+        assert_lost(
+            &[HEALTHY_TARGET, UNRESPONSIVE_TARGET, HEALTHY_TARGET, UNRESPONSIVE_TARGET],
+            3,
+            1,
+            (0.0, 1.0 / 6.0),
+        );
+        assert_lost(&[HEALTHY_TARGET, UNRESPONSIVE_TARGET, HEALTHY_TARGET, UNRESPONSIVE_TARGET], 3, 2, (0.0, 0.0));
     }
 
     #[test]
     fn the_last_attempt_determines_the_loss_cause_when_all_attempts_fail() {
-        assert_lost(&[REFUSING, REFUSING], 3, 0, (1.0, 0.0));
-        assert_lost(&[UNRESPONSIVE, UNRESPONSIVE], 3, 5, (0.0, 1.0));
-        // Either a refusal followed by a timeout, or the reverse.
-        assert_lost(&[REFUSING, UNRESPONSIVE], 2, 1, (0.5, 0.5));
+        assert_lost(&[REFUSING_TARGET, REFUSING_TARGET], 3, 0, (1.0, 0.0));
+        assert_lost(&[UNRESPONSIVE_TARGET, UNRESPONSIVE_TARGET], 3, 5, (0.0, 1.0));
+        // The two attempts are either a refusal followed by a timeout, or a timeout followed by a refusal.
+        assert_lost(&[REFUSING_TARGET, UNRESPONSIVE_TARGET], 2, 1, (0.5, 0.5));
     }
 
     /// Every node can forward to the same bad pod, so each attempt fails independently.
     #[test]
     fn attempts_on_partly_failing_targets_fail_independently() {
-        let third = FailureOdds { refuses: 1.0 / 3.0, silent: 0.0 };
+        let third = ConnectFailureProbabilities { refused: 1.0 / 3.0, timed_out: 0.0 };
         assert_lost(&[third; 5], 3, 1, (1.0 / 27.0, 0.0));
     }
 }

@@ -6,10 +6,10 @@
 use std::sync::Arc;
 
 use super::backends::{Backends, ConnectResponse};
-use super::busy::BusyConnectionsDist;
-use super::exposure::LossRisk;
-use super::last_used::CheckoutResult;
-use super::picks::{ConnectOutcomes, ConnectionPath};
+use super::busy_connections::BusyConnectionDistribution;
+use super::connect_outcomes::{ConnectOutcomes, ConnectionPath};
+use super::mru_pool::CheckoutResult;
+use super::time_at_risk::LossRisk;
 use crate::engine::Draw;
 use crate::world::ids::PodId;
 use crate::world::messages::fact::Loss;
@@ -22,7 +22,7 @@ pub(super) struct ConnectionPool {
     /// Open connections, grouped by their route to a pod and by whether the server process has died unnoticed.
     pub(super) open: Vec<OpenConnections>,
     /// For an unbounded pool, the distribution of busy connections. `open` is then ordered most recently used first.
-    pub(super) busy: Option<Arc<BusyConnectionsDist>>,
+    pub(super) busy_distribution: Option<Arc<BusyConnectionDistribution>>,
 }
 
 /// A number of open connections that share one path to a pod.
@@ -31,7 +31,7 @@ pub(super) struct OpenConnections {
     pub(super) path: ConnectionPath,
     pub(super) count: u64,
     /// Whether the server process has died without the client being notified.
-    pub(super) orphan: bool,
+    pub(super) is_half_open: bool,
 }
 
 /// The outcome of the next request on an open connection.
@@ -40,11 +40,11 @@ pub(super) enum ConnectionHealth {
     /// The request gets a response.
     Live,
     /// The request gets a response that announces that the connection will close.
-    Told,
+    CloseAnnounced,
     /// The request gets no response, and the client closes the connection.
-    Dead,
+    Unresponsive,
     /// The connection is reset, because the server no longer knows it.
-    Broken,
+    Reset,
 }
 
 /// The number of requests that one client sends in a time interval.
@@ -52,7 +52,7 @@ pub(super) enum ConnectionHealth {
 pub(super) struct RequestCount {
     pub(super) sent: u64,
     /// The expected value of `sent`.
-    pub(super) mean: f64,
+    pub(super) expected: f64,
 }
 
 /// The outcome of requests that found their pooled connection missing or unhealthy.
@@ -61,34 +61,34 @@ pub(super) struct PoolLosses {
     /// Lost requests as `(cause, count, expected count)`.
     pub(super) lost: Vec<(LossRisk, u64, f64)>,
     /// Expected number of connection attempts.
-    pub(super) tries: f64,
+    pub(super) expected_attempts: f64,
 }
 
 /// Connection attempts: how many did and did not add a connection to the pool, and the expected total.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct ConnectAttempts {
-    pub(super) filled: u64,
-    pub(super) not_filled: u64,
-    pub(super) mean: f64,
+    pub(super) added_to_pool: u64,
+    pub(super) not_added_to_pool: u64,
+    pub(super) expected_total: f64,
 }
 
 impl OpenConnections {
     pub(super) fn health(&self, backends: &Backends) -> ConnectionHealth {
-        match (backends.connect_response(self.path.via, self.path.pod), self.orphan) {
-            (ConnectResponse::Silent, _) => ConnectionHealth::Dead,
-            (ConnectResponse::Refuses | ConnectResponse::Serves, true) => ConnectionHealth::Broken,
-            (ConnectResponse::Refuses, false) => ConnectionHealth::Live,
-            (ConnectResponse::Serves, false) if backends.is_announcing_shutdown(self.path.pod) => {
-                ConnectionHealth::Told
+        match (backends.connect_response(self.path.via, self.path.pod), self.is_half_open) {
+            (ConnectResponse::DropPackets, _) => ConnectionHealth::Unresponsive,
+            (ConnectResponse::Refuse | ConnectResponse::Accept, true) => ConnectionHealth::Reset,
+            (ConnectResponse::Refuse, false) => ConnectionHealth::Live,
+            (ConnectResponse::Accept, false) if backends.is_announcing_shutdown(self.path.pod) => {
+                ConnectionHealth::CloseAnnounced
             }
-            (ConnectResponse::Serves, false) => ConnectionHealth::Live,
+            (ConnectResponse::Accept, false) => ConnectionHealth::Live,
         }
     }
 }
 
 impl ConnectionPool {
     pub(super) fn new(size: u64) -> ConnectionPool {
-        ConnectionPool { size, open: Vec::new(), busy: None }
+        ConnectionPool { size, open: Vec::new(), busy_distribution: None }
     }
     /// Returns the number of connections that are missing from a full pool.
     pub(super) fn empty_slots(&self) -> u64 {
@@ -96,21 +96,21 @@ impl ConnectionPool {
     }
     /// Returns the fraction of requests that open a new connection.
     pub(super) fn new_connection_fraction(&self) -> f64 {
-        match &self.busy {
-            Some(busy) => 1.0 - busy.load_on_recent_connections(self.open.iter().map(|open| open.count).sum()),
+        match &self.busy_distribution {
+            Some(busy) => 1.0 - busy.request_share_of_recent_connections(self.open.iter().map(|open| open.count).sum()),
             None if self.size > 0 => self.empty_slots() as f64 / self.size as f64,
             None => 1.0,
         }
     }
     /// Returns each group of open connections with the fraction of requests that it carries.
     pub(super) fn request_fractions(&self) -> impl Iterator<Item = (&OpenConnections, f64)> {
-        let in_slots = if self.busy.is_none() { &self.open[..] } else { &[] };
+        let in_slots = if self.busy_distribution.is_none() { &self.open[..] } else { &[] };
         let in_slots = in_slots.iter().map(|open| (open, open.count as f64 / self.size as f64));
-        in_slots.chain(self.busy.iter().flat_map(|busy| self.request_fractions_by_recency(busy)))
+        in_slots.chain(self.busy_distribution.iter().flat_map(|busy| self.request_fractions_by_recency(busy)))
     }
     /// Returns the connections to the pod's current process as `(count, fraction of requests per connection)`.
     pub(super) fn connections_to(&self, pod: PodId) -> impl Iterator<Item = (u64, f64)> {
-        let parts = self.request_fractions().filter(move |(open, _)| open.path.pod == pod && !open.orphan);
+        let parts = self.request_fractions().filter(move |(open, _)| open.path.pod == pod && !open.is_half_open);
         parts.map(|(open, part)| (open.count, part / open.count as f64))
     }
     /// Adds `count` open connections on `path`.
@@ -118,26 +118,27 @@ impl ConnectionPool {
         if count == 0 {
             return;
         }
-        match self.open.iter_mut().find(|open| open.path == path && !open.orphan) {
+        match self.open.iter_mut().find(|open| open.path == path && !open.is_half_open) {
             Some(open) => open.count += count,
-            None => self.open.push(OpenConnections { path, count, orphan: false }),
+            None => self.open.push(OpenConnections { path, count, is_half_open: false }),
         }
     }
     /// Returns the number of connections to the pod, excluding those whose server process has died unnoticed.
     pub(super) fn connection_count_to(&self, pod: PodId) -> u64 {
-        self.open.iter().filter(|open| open.path.pod == pod && !open.orphan).map(|open| open.count).sum()
+        self.open.iter().filter(|open| open.path.pod == pod && !open.is_half_open).map(|open| open.count).sum()
     }
     /// Closes the connections to the pod. Those whose client cannot be notified stay in the pool, marked as orphaned.
     pub(super) fn close_connections_to(&mut self, pod: PodId, backends: &Backends) {
         for open in self.open.iter_mut().filter(|open| open.path.pod == pod) {
-            open.orphan = true;
+            open.is_half_open = true;
         }
-        self.open
-            .retain(|o| o.path.pod != pod || backends.connect_response(o.path.via, pod) == ConnectResponse::Silent);
+        self.open.retain(|o| {
+            o.path.pod != pod || backends.connect_response(o.path.via, pod) == ConnectResponse::DropPackets
+        });
     }
     /// Whether every request finds a healthy connection that stays open, so that requests cannot change the pool.
     pub(super) fn is_full_and_healthy(&self, backends: &Backends) -> bool {
-        let complete = match &self.busy {
+        let complete = match &self.busy_distribution {
             Some(busy) => busy.new_connection_fraction(self.open.iter().map(|open| open.count).sum()) <= 0.0,
             None => self.empty_slots() == 0,
         };
@@ -145,11 +146,15 @@ impl ConnectionPool {
     }
     /// Whether any connection will fail its next request.
     pub(super) fn has_broken_connection(&self, backends: &Backends) -> bool {
-        self.open.iter().any(|open| matches!(open.health(backends), ConnectionHealth::Dead | ConnectionHealth::Broken))
+        self.open
+            .iter()
+            .any(|open| matches!(open.health(backends), ConnectionHealth::Unresponsive | ConnectionHealth::Reset))
     }
     /// Whether any connection will still answer its next request.
     pub(super) fn has_live_connection(&self, backends: &Backends) -> bool {
-        self.open.iter().any(|open| matches!(open.health(backends), ConnectionHealth::Live | ConnectionHealth::Told))
+        self.open
+            .iter()
+            .any(|open| matches!(open.health(backends), ConnectionHealth::Live | ConnectionHealth::CloseAnnounced))
     }
     /// Opens all missing connections at once, as for connections that existed before the run.
     pub(super) fn open_initial_connections(
@@ -158,7 +163,7 @@ impl ConnectionPool {
         backends: &Backends,
         draw: &mut Draw,
     ) {
-        match &self.busy {
+        match &self.busy_distribution {
             Some(busy) if self.open.is_empty() => {
                 let filled = busy.sample_pool_size(draw.unit());
                 self.open_as_most_recent(filled, connect_odds, backends, draw);
@@ -177,10 +182,10 @@ impl ConnectionPool {
         idempotent: bool,
         draw: &mut Draw,
     ) -> PoolLosses {
-        if let Some(busy) = self.busy.clone() {
+        if let Some(busy) = self.busy_distribution.clone() {
             return self.send_requests_unbounded(requests, connect_odds, backends, idempotent, &busy, draw);
         }
-        let RequestCount { sent, mean } = requests;
+        let RequestCount { sent, expected: mean } = requests;
         let mut used = PoolLosses::default();
         let mut tries = ConnectAttempts::default();
         let (mut left, mut slots) = (sent, self.size);
@@ -210,8 +215,8 @@ impl ConnectionPool {
         }
         self.open.retain(|open| open.count > 0);
         attribute_failed_attempts(&tries, connect_odds, 1.0 - fills, draw, &mut used);
-        self.open_connections(tries.filled, connect_odds, backends, draw);
-        used.tries = tries.mean;
+        self.open_connections(tries.added_to_pool, connect_odds, backends, draw);
+        used.expected_attempts = tries.expected_total;
         used
     }
 
@@ -225,11 +230,11 @@ impl ConnectionPool {
         others_hold_connections: bool,
         draw: &mut Draw,
     ) -> (CheckoutResult, f64) {
-        if self.busy.is_some() {
+        if self.busy_distribution.is_some() {
             return self.check_out_connection(connect_odds, backends, idempotent, others_hold_connections, draw);
         }
         let (met, chance) = self.send_on_random_slot(connect_odds, backends, idempotent, draw);
-        (met.map_or_else(CheckoutResult::Lost, CheckoutResult::Served), chance)
+        (met.map_or_else(CheckoutResult::Failed, CheckoutResult::Acquired), chance)
     }
     fn send_on_random_slot(
         &mut self,
@@ -252,10 +257,10 @@ impl ConnectionPool {
             }
             let met = match open.health(backends) {
                 ConnectionHealth::Live => return (Ok(open.path), chance),
-                ConnectionHealth::Told => Some(Ok(open.path)),
-                ConnectionHealth::Dead => Some(Err((Some(open.path.pod), Loss::BlackHole))),
-                ConnectionHealth::Broken if idempotent => None,
-                ConnectionHealth::Broken => Some(Err((Some(open.path.pod), Loss::Reset))),
+                ConnectionHealth::CloseAnnounced => Some(Ok(open.path)),
+                ConnectionHealth::Unresponsive => Some(Err((Some(open.path.pod), Loss::BlackHole))),
+                ConnectionHealth::Reset if idempotent => None,
+                ConnectionHealth::Reset => Some(Err((Some(open.path.pod), Loss::Reset))),
             };
             self.open[place].count -= 1;
             self.open.retain(|open| open.count > 0);
@@ -276,9 +281,9 @@ impl ConnectionPool {
         let of = |open: &OpenConnections| {
             let share = open.count as f64 / self.size as f64;
             match open.health(backends) {
-                ConnectionHealth::Live | ConnectionHealth::Told => 0.0,
-                ConnectionHealth::Broken if idempotent => share * connect_failure_chance,
-                ConnectionHealth::Dead | ConnectionHealth::Broken => share,
+                ConnectionHealth::Live | ConnectionHealth::CloseAnnounced => 0.0,
+                ConnectionHealth::Reset if idempotent => share * connect_failure_chance,
+                ConnectionHealth::Unresponsive | ConnectionHealth::Reset => share,
             }
         };
         self.open.iter().map(of).sum::<f64>() + connect_failure_chance * self.empty_slots() as f64 / self.size as f64
@@ -301,13 +306,13 @@ impl ConnectionPool {
         let pod = Some(self.open[connection_index].path.pod);
         self.open[connection_index].count -= 1;
         match slot {
-            ConnectionHealth::Live | ConnectionHealth::Told => requests - 1,
-            ConnectionHealth::Dead => {
+            ConnectionHealth::Live | ConnectionHealth::CloseAnnounced => requests - 1,
+            ConnectionHealth::Unresponsive => {
                 outcome.lost.push(((pod, Loss::BlackHole), 1, 0.0));
                 requests - 1
             }
-            ConnectionHealth::Broken if idempotent => requests,
-            ConnectionHealth::Broken => {
+            ConnectionHealth::Reset if idempotent => requests,
+            ConnectionHealth::Reset => {
                 outcome.lost.push(((pod, Loss::Reset), 1, 0.0));
                 requests - 1
             }
@@ -328,7 +333,8 @@ impl ConnectionPool {
         let connect_odds = connect_odds.with_path_per_lb_target(backends);
         let mut left = filled;
         let mut share = connect_odds.keep_alive_probability(backends);
-        for (path, part) in connect_odds.good.iter().filter(|(path, _)| !backends.is_announcing_shutdown(path.pod)) {
+        for (path, part) in connect_odds.successes.iter().filter(|(path, _)| !backends.is_announcing_shutdown(path.pod))
+        {
             let count = if share <= *part { left } else { draw.binomial(left, part / share) };
             share -= part;
             left -= count;
@@ -336,7 +342,7 @@ impl ConnectionPool {
         }
         // Assign any remainder from rounding to the last path.
         if let Some((path, _)) =
-            connect_odds.good.iter().rev().find(|(path, _)| !backends.is_announcing_shutdown(path.pod))
+            connect_odds.successes.iter().rev().find(|(path, _)| !backends.is_announcing_shutdown(path.pod))
         {
             self.add_connections(*path, left);
         }
@@ -357,8 +363,8 @@ impl ConnectAttempts {
         } else {
             ((libm::log(1.0 - draw.unit()) / libm::log1p(-success_probability)) as u64).min(requests)
         };
-        self.not_filled += before;
-        self.filled += u64::from(before < requests);
+        self.not_added_to_pool += before;
+        self.added_to_pool += u64::from(before < requests);
     }
 }
 
@@ -390,12 +396,12 @@ fn add_expected_losses(
     };
     let (lost, made) = match slot {
         None => (None, from_start),
-        Some((ConnectionHealth::Live | ConnectionHealth::Told, _)) => (None, after_first),
-        Some((ConnectionHealth::Dead, pod)) => (Some((Some(pod), Loss::BlackHole)), after_first),
-        Some((ConnectionHealth::Broken, _)) if idempotent => (None, from_start),
-        Some((ConnectionHealth::Broken, pod)) => (Some((Some(pod), Loss::Reset)), after_first),
+        Some((ConnectionHealth::Live | ConnectionHealth::CloseAnnounced, _)) => (None, after_first),
+        Some((ConnectionHealth::Unresponsive, pod)) => (Some((Some(pod), Loss::BlackHole)), after_first),
+        Some((ConnectionHealth::Reset, _)) if idempotent => (None, from_start),
+        Some((ConnectionHealth::Reset, pod)) => (Some((Some(pod), Loss::Reset)), after_first),
     };
-    attempts.mean += count * made;
+    attempts.expected_total += count * made;
     if let Some(risk) = lost {
         outcome.lost.push((risk, 0, count * first));
     }
@@ -410,11 +416,11 @@ pub(super) fn attribute_failed_attempts(
     draw: &mut Draw,
     outcome: &mut PoolLosses,
 ) {
-    let (mut left, mut share) = (attempts.not_filled, share);
-    for (risk, part) in &connect_odds.bad {
+    let (mut left, mut share) = (attempts.not_added_to_pool, share);
+    for (risk, part) in &connect_odds.failures {
         let count = if share <= *part { left } else { draw.binomial(left, part / share) };
         share -= part;
         left -= count;
-        outcome.lost.push((*risk, count, attempts.mean * part));
+        outcome.lost.push((*risk, count, attempts.expected_total * part));
     }
 }

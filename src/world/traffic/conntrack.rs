@@ -14,23 +14,23 @@ use crate::world::ids::PodId;
 /// Lifetime of a conntrack entry for an unanswered SYN: `nf_conntrack_tcp_timeout_syn_sent`, Linux.
 pub(super) const SYN_SENT_TIMEOUT: Span = Span::secs(120);
 /// Number of source ports available to an outgoing connection: half of `ip_local_port_range` 32768 to 60999, Linux.
-const SOURCE_PORTS: f64 = 14_116.0;
+const TCP_SOURCE_PORT_COUNT: f64 = 14_116.0;
 /// Mean step through the usable source ports. The kernel starts each search 2 to 16 port numbers further on, which is 1
 /// to 8 usable ports. Source: `net/ipv4/inet_hashtables.c`, `__inet_hash_connect`, Linux 5.18.
-const MEAN_PORT_STEP: f64 = 4.5;
+const MEAN_SOURCE_PORT_INCREMENT: f64 = 4.5;
 /// Source port cycles shorter than this many seconds are treated as continuous: the same hits are spread over an
 /// entry's lifetime. Each distinct cycle adds two intervals, so a black hole adds at most 32 at any request rate.
 const MIN_PORT_CYCLE_SECS: f64 = 7.5;
 
 /// Limits on the number of recorded time ranges of conntrack entries, and of pods listed in them. Above either limit,
 /// the ranges closest in time are merged, which bounds the cost of a long black hole.
-const BATCHES_MAX: usize = 128;
-const POD_ENTRIES_MAX: usize = 8_192;
+const MAX_CONNTRACK_BATCHES: usize = 128;
+const MAX_PODS_IN_CONNTRACK_BATCHES: usize = 8_192;
 
 /// The conntrack entries that one client's black-holed connection attempts have left on its node.
 #[derive(Clone, Debug, Default)]
 pub(super) struct StaleConntrack {
-    batches: Vec<EntryBatch>,
+    batches: Vec<ConntrackEntryBatch>,
     /// The pods that the entries point to, sorted.
     pods: Vec<PodId>,
     /// Incremented whenever `pods` may have changed.
@@ -39,16 +39,16 @@ pub(super) struct StaleConntrack {
 
 /// The conntrack entries of one time range, during which attempts went to the same pods in the same proportions.
 #[derive(Clone, Debug)]
-struct EntryBatch {
+struct ConntrackEntryBatch {
     /// Start of the time range in which the attempts were made.
     from: Time,
     to: Time,
     /// The client's total connection attempts per second.
-    rate: f64,
+    attempts_per_sec: f64,
     /// Each black-holed pod with its fraction of the attempts, sorted by pod.
-    parts: Arc<[(PodId, f64)]>,
+    pod_fractions: Arc<[(PodId, f64)]>,
     /// Seconds that the client takes to cycle through all source ports.
-    round: f64,
+    port_cycle_secs: f64,
 }
 
 impl StaleConntrack {
@@ -59,23 +59,23 @@ impl StaleConntrack {
             return;
         }
         // Extend a recorded time range that has the same connection rate, allowing for rounding error.
-        let goes_on = |batch: &&mut EntryBatch| {
+        let goes_on = |batch: &&mut ConntrackEntryBatch| {
             batch.to == from
-                && (batch.rate - rate).abs() <= rate * 1e-9
-                && (Arc::ptr_eq(&batch.parts, pod_fractions) || batch.parts == *pod_fractions)
+                && (batch.attempts_per_sec - rate).abs() <= rate * 1e-9
+                && (Arc::ptr_eq(&batch.pod_fractions, pod_fractions) || batch.pod_fractions == *pod_fractions)
         };
         match self.batches.iter_mut().rev().find(goes_on) {
             Some(batch) => batch.to = to,
             None => {
-                self.push_batch(EntryBatch {
+                self.push_batch(ConntrackEntryBatch {
                     from,
                     to,
-                    rate,
-                    parts: Arc::clone(pod_fractions),
-                    round: source_port_cycle_secs(rate),
+                    attempts_per_sec: rate,
+                    pod_fractions: Arc::clone(pod_fractions),
+                    port_cycle_secs: source_port_cycle_secs(rate),
                 });
-                while self.batches.len() > BATCHES_MAX
-                    || self.pod_entry_count() > POD_ENTRIES_MAX && self.batches.len() > 1
+                while self.batches.len() > MAX_CONNTRACK_BATCHES
+                    || self.pod_entry_count() > MAX_PODS_IN_CONNTRACK_BATCHES && self.batches.len() > 1
                 {
                     self.merge_nearest_batches();
                 }
@@ -84,30 +84,32 @@ impl StaleConntrack {
     }
     /// Records one black-holed connection attempt by a client that makes `attempts_per_sec` attempts per second.
     pub(super) fn record_attempt(&mut self, pod: PodId, at: Time, attempts_per_sec: f64) {
-        let same = |batch: &&mut EntryBatch| batch.from <= at && at < batch.to && *batch.parts == [(pod, 1.0)];
+        let same = |batch: &&mut ConntrackEntryBatch| {
+            batch.from <= at && at < batch.to && *batch.pod_fractions == [(pod, 1.0)]
+        };
         match self.batches.iter_mut().find(same) {
-            Some(batch) => batch.rate += 1.0,
+            Some(batch) => batch.attempts_per_sec += 1.0,
             None => {
                 let (to, parts) = (at + Span::secs(1), Arc::new([(pod, 1.0)]));
-                self.push_batch(EntryBatch {
+                self.push_batch(ConntrackEntryBatch {
                     from: at,
                     to,
-                    rate: 1.0,
-                    parts,
-                    round: source_port_cycle_secs(attempts_per_sec),
+                    attempts_per_sec: 1.0,
+                    pod_fractions: parts,
+                    port_cycle_secs: source_port_cycle_secs(attempts_per_sec),
                 });
             }
         }
     }
-    fn push_batch(&mut self, batch: EntryBatch) {
-        self.pods.extend(batch.parts.iter().map(|(pod, _)| *pod));
+    fn push_batch(&mut self, batch: ConntrackEntryBatch) {
+        self.pods.extend(batch.pod_fractions.iter().map(|(pod, _)| *pod));
         self.pods.sort();
         self.pods.dedup();
         self.batches.push(batch);
         self.version += 1;
     }
     fn pod_entry_count(&self) -> usize {
-        self.batches.iter().map(|batch| batch.parts.len()).sum()
+        self.batches.iter().map(|batch| batch.pod_fractions.len()).sum()
     }
     /// Merges the two adjacent groups of conntrack entries that together span the shortest time.
     fn merge_nearest_batches(&mut self) {
@@ -123,7 +125,7 @@ impl StaleConntrack {
         self.batches.retain(|batch| batch.to + SYN_SENT_TIMEOUT > now);
         if self.batches.len() < before {
             self.version += 1;
-            self.pods = self.batches.iter().flat_map(|batch| batch.parts.iter().map(|(pod, _)| *pod)).collect();
+            self.pods = self.batches.iter().flat_map(|batch| batch.pod_fractions.iter().map(|(pod, _)| *pod)).collect();
             self.pods.sort();
             self.pods.dedup();
         }
@@ -136,13 +138,13 @@ impl StaleConntrack {
     /// Returns the pods to which a stale entry could misroute a connection opened at `now`. May repeat pods.
     pub(super) fn misroute_targets(&self, now: Time) -> impl Iterator<Item = PodId> + '_ {
         let met = self.batches.iter().filter(move |batch| batch.can_be_hit(now));
-        met.flat_map(|batch| batch.parts.iter().map(|(pod, _)| *pod))
+        met.flat_map(|batch| batch.pod_fractions.iter().map(|(pod, _)| *pod))
     }
     /// Returns a counter that changes whenever the set of pods with stale entries may have changed.
     pub(super) const fn change_counter(&self) -> u64 {
         self.version
     }
-    /// Whether there are no entries.
+    /// Whether the client has no stale conntrack entries.
     pub(super) fn is_empty(&self) -> bool {
         self.batches.is_empty()
     }
@@ -155,9 +157,9 @@ impl StaleConntrack {
     pub(super) fn hit_fractions(&self, from: Time, to: Time) -> Vec<(PodId, f64)> {
         let mut shares: Vec<(PodId, f64)> = Vec::new();
         for batch in &self.batches {
-            let met = batch.mean_hit_entries(from, to) / SOURCE_PORTS;
+            let met = batch.mean_hit_entries(from, to) / TCP_SOURCE_PORT_COUNT;
             if met > 0.0 {
-                shares.extend(batch.parts.iter().map(|(pod, part)| (*pod, met * part)));
+                shares.extend(batch.pod_fractions.iter().map(|(pod, part)| (*pod, met * part)));
             }
         }
         sum_by_pod(&mut shares);
@@ -182,37 +184,47 @@ fn sum_by_pod(shares: &mut Vec<(PodId, f64)>) {
 /// Returns the seconds needed to cycle through all source ports at `attempts_per_sec` attempts per second. If that
 /// exceeds an entry's lifetime, no entry is ever hit.
 fn source_port_cycle_secs(attempts_per_sec: f64) -> f64 {
-    (SOURCE_PORTS / MEAN_PORT_STEP / attempts_per_sec).min(2.0 * SYN_SENT_TIMEOUT.as_secs_f64())
+    (TCP_SOURCE_PORT_COUNT / MEAN_SOURCE_PORT_INCREMENT / attempts_per_sec).min(2.0 * SYN_SENT_TIMEOUT.as_secs_f64())
 }
 
-impl EntryBatch {
+impl ConntrackEntryBatch {
     /// Merges two groups of conntrack entries, preserving each pod's total number of connection attempts.
-    fn merged_with(&self, other: &EntryBatch) -> EntryBatch {
+    fn merged_with(&self, other: &ConntrackEntryBatch) -> ConntrackEntryBatch {
         let (from, to) = (self.from.min(other.from), self.to.max(other.to));
         let (mine, others) = (self.total_attempts(), other.total_attempts());
-        let weighed =
-            |batch: &EntryBatch, by: f64| batch.parts.iter().map(move |(pod, part)| (*pod, part * by)).collect();
+        let weighed = |batch: &ConntrackEntryBatch, by: f64| {
+            batch.pod_fractions.iter().map(move |(pod, part)| (*pod, part * by)).collect()
+        };
         let all = mine + others;
         let mut parts: Vec<(PodId, f64)> = weighed(self, mine / all);
         parts.extend::<Vec<_>>(weighed(other, others / all));
         sum_by_pod(&mut parts);
         let rate = all / to.since(from).as_secs_f64();
-        EntryBatch { from, to, rate, parts: parts.into(), round: self.round.max(other.round) }
+        ConntrackEntryBatch {
+            from,
+            to,
+            attempts_per_sec: rate,
+            pod_fractions: parts.into(),
+            port_cycle_secs: self.port_cycle_secs.max(other.port_cycle_secs),
+        }
     }
     /// Returns the total number of connection attempts that left these conntrack entries.
     fn total_attempts(&self) -> f64 {
-        self.rate * self.to.since(self.from).as_secs_f64()
+        self.attempts_per_sec * self.to.since(self.from).as_secs_f64()
     }
     /// Returns the delays, in seconds, after which a new connection reuses a stale conntrack entry's source port: one
     /// per cycle through all ports. Empty for cycles below `MIN_PORT_CYCLE_SECS`.
     fn port_reuse_delays_secs(&self) -> impl Iterator<Item = f64> + '_ {
-        let told =
-            if self.round < MIN_PORT_CYCLE_SECS { 0 } else { (SYN_SENT_TIMEOUT.as_secs_f64() / self.round) as u32 };
-        (1..=told).map(|number| f64::from(number) * self.round)
+        let told = if self.port_cycle_secs < MIN_PORT_CYCLE_SECS {
+            0
+        } else {
+            (SYN_SENT_TIMEOUT.as_secs_f64() / self.port_cycle_secs) as u32
+        };
+        (1..=told).map(|number| f64::from(number) * self.port_cycle_secs)
     }
     /// Whether a connection attempt at `now` can hit one of these stale conntrack entries.
     fn can_be_hit(&self, now: Time) -> bool {
-        if self.round < MIN_PORT_CYCLE_SECS {
+        if self.port_cycle_secs < MIN_PORT_CYCLE_SECS {
             return self.from <= now && now < self.to + SYN_SENT_TIMEOUT;
         }
         let passed = |since: Time| now.secs_f64() - since.secs_f64();
@@ -227,7 +239,7 @@ impl EntryBatch {
     /// Returns how often connection attempts hit these conntrack entries between `from` and `to`, as the equivalent
     /// number of entries spread over all source ports.
     fn mean_hit_entries(&self, from: Time, to: Time) -> f64 {
-        if self.round < MIN_PORT_CYCLE_SECS {
+        if self.port_cycle_secs < MIN_PORT_CYCLE_SECS {
             return self.mean_live_entries(from, to);
         }
         let (begin, end) = (from.secs_f64(), to.secs_f64());
@@ -235,7 +247,8 @@ impl EntryBatch {
         if end <= begin {
             0.0
         } else {
-            self.port_reuse_delays_secs().map(met).sum::<f64>() * self.rate * self.round / (end - begin)
+            self.port_reuse_delays_secs().map(met).sum::<f64>() * self.attempts_per_sec * self.port_cycle_secs
+                / (end - begin)
         }
     }
     /// Returns the mean number of live entries between `from` and `to`.
@@ -252,7 +265,7 @@ impl EntryBatch {
         if to <= from {
             return 0.0;
         }
-        (self.rate * (alive(to) - alive(from)) / seconds(to, from)).max(0.0)
+        (self.attempts_per_sec * (alive(to) - alive(from)) / seconds(to, from)).max(0.0)
     }
 }
 
@@ -260,7 +273,7 @@ impl EntryBatch {
 mod tests {
     use super::*;
 
-    fn pod_shares(shares: &[(PodId, f64)]) -> Arc<[(PodId, f64)]> {
+    fn shared_pod_fractions(shares: &[(PodId, f64)]) -> Arc<[(PodId, f64)]> {
         shares.into()
     }
 
@@ -271,7 +284,7 @@ mod tests {
     #[test]
     fn entries_live_for_two_minutes_after_the_attempt() {
         let mut stale = StaleConntrack::default();
-        stale.record_attempts(at_secs(0), at_secs(38), 10_000.0, &pod_shares(&[(PodId(3), 1.0 / 300.0)]));
+        stale.record_attempts(at_secs(0), at_secs(38), 10_000.0, &shared_pod_fractions(&[(PodId(3), 1.0 / 300.0)]));
         let share = |from, to| stale.hit_fractions(at_secs(from), at_secs(to)).first().map_or(0.0, |(_, share)| *share);
         // All 1267 entries remain until the first is two minutes old.
         assert!((share(40, 70) - 1_266.67 / 14_116.0).abs() < 1e-4, "{}", share(40, 70));
@@ -287,14 +300,14 @@ mod tests {
         let mut stale = StaleConntrack::default();
         // A port cycle takes 3137 connections, or 31.4 s at 100 per second. A third of them leave an entry, on every
         // 4.5th port.
-        stale.record_attempts(at_secs(0), at_secs(10), 100.0, &pod_shares(&[(PodId(3), 1.0 / 3.0)]));
+        stale.record_attempts(at_secs(0), at_secs(10), 100.0, &shared_pod_fractions(&[(PodId(3), 1.0 / 3.0)]));
         let share = |from, to| stale.hit_fractions(at_secs(from), at_secs(to)).first().map_or(0.0, |(_, share)| *share);
         assert_eq!((share(10, 31), share(42, 62)), (0.0, 0.0));
         assert!((share(32, 41) - 1.0 / 3.0 / 4.5).abs() < 1e-3 && (share(63, 72) - share(32, 41)).abs() < 1e-9);
         assert_eq!(stale.next_misrouting_change_at(at_secs(20)).map(|at| at.secs_f64().round()), Some(31.0));
         assert_eq!(stale.next_misrouting_change_at(at_secs(35)).map(|at| at.secs_f64().round()), Some(41.0));
         let mut seldom = StaleConntrack::default();
-        seldom.record_attempts(at_secs(0), at_secs(10), 20.0, &pod_shares(&[(PodId(3), 0.5)]));
+        seldom.record_attempts(at_secs(0), at_secs(10), 20.0, &shared_pod_fractions(&[(PodId(3), 0.5)]));
         // One port cycle takes 157 s, longer than an entry's lifetime.
         assert!(
             seldom.hit_fractions(at_secs(10), at_secs(130)).is_empty()
@@ -307,11 +320,17 @@ mod tests {
         let mut stale = StaleConntrack::default();
         for second in 0..1000 {
             let part = if second % 2 == 0 { 0.01 } else { 0.03 };
-            stale.record_attempts(at_secs(second), at_secs(second + 1), 100.0, &pod_shares(&[(PodId(1), part)]));
+            stale.record_attempts(
+                at_secs(second),
+                at_secs(second + 1),
+                100.0,
+                &shared_pod_fractions(&[(PodId(1), part)]),
+            );
         }
-        assert!(stale.batches.len() <= BATCHES_MAX);
-        let into_holes =
-            |batch: &EntryBatch| batch.total_attempts() * batch.parts.iter().map(|(_, part)| part).sum::<f64>();
+        assert!(stale.batches.len() <= MAX_CONNTRACK_BATCHES);
+        let into_holes = |batch: &ConntrackEntryBatch| {
+            batch.total_attempts() * batch.pod_fractions.iter().map(|(_, part)| part).sum::<f64>()
+        };
         let attempts: f64 = stale.batches.iter().map(into_holes).sum();
         assert!((attempts - 2000.0).abs() < 1e-6, "{attempts}");
     }
@@ -320,7 +339,7 @@ mod tests {
     fn stale_entries_start_or_stop_misrouting_at_most_32_times_at_any_rate() {
         for all in [20.0, 50.0, 100.0, 400.0, 500.0, 3_000.0, 1e6] {
             let mut stale = StaleConntrack::default();
-            stale.record_attempts(at_secs(0), at_secs(1), all, &pod_shares(&[(PodId(3), 1.0 / 3.0)]));
+            stale.record_attempts(at_secs(0), at_secs(1), all, &shared_pod_fractions(&[(PodId(3), 1.0 / 3.0)]));
             let (mut now, mut turns) = (at_secs(0), 0);
             while let Some(next) = stale.next_misrouting_change_at(now) {
                 (now, turns) = (next, turns + 1);
@@ -335,7 +354,7 @@ mod tests {
         for millis in 0..1000 {
             let rate = 100.0 * (1.0 + 1e-15 * (millis % 7) as f64);
             let from = Time::ZERO + Span::millis(millis);
-            stale.record_attempts(from, from + Span::millis(1), rate, &pod_shares(&[(PodId(1), 1.0 / 3.0)]));
+            stale.record_attempts(from, from + Span::millis(1), rate, &shared_pod_fractions(&[(PodId(1), 1.0 / 3.0)]));
         }
         assert_eq!(stale.batches.len(), 1);
     }
@@ -343,7 +362,12 @@ mod tests {
     #[test]
     fn stale_entry_hit_fractions_sum_to_at_most_one() {
         let mut stale = StaleConntrack::default();
-        stale.record_attempts(at_secs(0), at_secs(60), 5_000.0, &pod_shares(&[(PodId(1), 0.2), (PodId(2), 0.2)]));
+        stale.record_attempts(
+            at_secs(0),
+            at_secs(60),
+            5_000.0,
+            &shared_pod_fractions(&[(PodId(1), 0.2), (PodId(2), 0.2)]),
+        );
         let all: f64 = stale.hit_fractions(at_secs(60), at_secs(61)).iter().map(|(_, share)| share).sum();
         assert!((all - 1.0).abs() < 1e-12);
     }

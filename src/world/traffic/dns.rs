@@ -7,7 +7,7 @@
 use super::Traffic;
 use super::backends::{Backends, ConnectResponse};
 use super::groups::{Client, ClientGroup, ClientLocation};
-use super::view::EndpointView;
+use super::routing_tables::EndpointView;
 use crate::base::{Span, Time};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, GroupId, NodeId, PodId};
@@ -17,22 +17,22 @@ use crate::world::spec::{DnsQueries, Place, Spec, UDP_CONNTRACK_TIMEOUT};
 use crate::world::store::Endpoint;
 
 /// Number of source ports from which a UDP socket gets a random one: `ip_local_port_range` 32768 to 60999, Linux.
-const UDP_SOURCE_PORTS: f64 = 28_232.0;
+const UDP_SOURCE_PORT_COUNT: f64 = 28_232.0;
 
 /// The periods in which a condition held.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TimeIntervals {
-    since: Option<Time>,
-    past: Vec<(Time, Time)>,
+    open_since: Option<Time>,
+    closed: Vec<(Time, Time)>,
 }
 
 impl TimeIntervals {
     fn record_condition(&mut self, holds: bool, now: Time) {
-        match (self.since, holds) {
-            (None, true) => self.since = Some(now),
+        match (self.open_since, holds) {
+            (None, true) => self.open_since = Some(now),
             (Some(since), false) => {
-                self.past.push((since, now));
-                self.since = None;
+                self.closed.push((since, now));
+                self.open_since = None;
             }
             (None, false) | (Some(_), true) => {}
         }
@@ -40,7 +40,7 @@ impl TimeIntervals {
 
     /// The start and end of each period, in order. A period that still lasts ends `now`.
     fn periods_until(&self, now: Time) -> impl Iterator<Item = (Time, Time)> + '_ {
-        self.past.iter().copied().chain(self.since.map(|since| (since, now)))
+        self.closed.iter().copied().chain(self.open_since.map(|since| (since, now)))
     }
 }
 
@@ -50,12 +50,12 @@ pub(super) struct DnsQueryState {
     spec: DnsQueries,
     /// The clients whose queries are delayed by stale conntrack entries, sorted.
     delayed_clients: Vec<ClientLocation>,
-    delayed: TimeIntervals,
+    delay_periods: TimeIntervals,
 }
 
 impl DnsQueryState {
     pub(super) fn new(spec: DnsQueries) -> DnsQueryState {
-        DnsQueryState { spec, delayed_clients: Vec::new(), delayed: TimeIntervals::default() }
+        DnsQueryState { spec, delayed_clients: Vec::new(), delay_periods: TimeIntervals::default() }
     }
 
     /// Applies the node's stale conntrack entries to a client's outcomes. `queries_per_sec` is its queries per second.
@@ -81,10 +81,10 @@ impl DnsQueryState {
         }
         let with_entry = match self.spec.reuses_ports {
             true => 1.0,
-            false => (queries_per_sec * UDP_CONNTRACK_TIMEOUT.as_secs_f64() / UDP_SOURCE_PORTS).min(1.0),
+            false => (queries_per_sec * UDP_CONNTRACK_TIMEOUT.as_secs_f64() / UDP_SOURCE_PORT_COUNT).min(1.0),
         };
         let share = with_entry / rules.endpoint_count() as f64;
-        client.picks.inject_failures(stale.iter().map(|pod| ((Some(*pod), Loss::Dns), share)));
+        client.connect_outcomes.inject_failures(stale.iter().map(|pod| ((Some(*pod), Loss::Dns), share)));
     }
 
     /// The pods that no longer answer but that conntrack entries on the node still point to. kube-proxy keeps the
@@ -104,14 +104,14 @@ impl DnsQueryState {
                 || !ctx.store.layout().network.has_ebpf_proxy
                     && ctx.store.pods().now(*pod).deleting.is_none_or(is_recent)
         };
-        let is_stopped = |pod: &PodId| backends.connect_response(Some(node), *pod) != ConnectResponse::Serves;
+        let is_stopped = |pod: &PodId| backends.connect_response(Some(node), *pod) != ConnectResponse::Accept;
         rules.unused_terminating_pods().filter(is_stopped).filter(has_entries).collect()
     }
 
     /// Records whether any of the group's current clients has delayed queries.
     pub(super) fn update_delayed_clients(&mut self, clients: &[Client], now: Time) {
         self.delayed_clients.retain(|location| clients.binary_search_by_key(location, |it| it.location).is_ok());
-        self.delayed.record_condition(!self.delayed_clients.is_empty(), now);
+        self.delay_periods.record_condition(!self.delayed_clients.is_empty(), now);
     }
 }
 
@@ -127,14 +127,14 @@ impl Traffic {
     /// Starts or ends a DNS outage if necessary, after a change to the pods or endpoints of `app`.
     #[inline]
     pub(crate) fn on_workload_changed(&mut self, app: AppId, ctx: &mut Ctx<'_>) {
-        if ctx.store.layout().network.dns.contains(&app) {
+        if ctx.store.layout().network.dns_apps.contains(&app) {
             self.update_cluster_dns(ctx);
         }
     }
 
     /// Starts or ends a DNS outage, depending on whether any DNS pod is an endpoint and answers.
     pub(super) fn update_cluster_dns(&mut self, ctx: &mut Ctx<'_>) {
-        let servers = &ctx.store.layout().network.dns;
+        let servers = &ctx.store.layout().network.dns_apps;
         if servers.is_empty() {
             return;
         }
@@ -145,7 +145,7 @@ impl Traffic {
                 Endpoint::Terminating => uses_terminating,
                 Endpoint::Absent => false,
             };
-            is_endpoint && self.backends.connect_response(None, *pod) == ConnectResponse::Serves
+            is_endpoint && self.backends.connect_response(None, *pod) == ConnectResponse::Accept
         };
         let is_down = !servers.iter().flat_map(|app| ctx.store.pods_of(*app)).any(answers);
         if is_down != self.backends.stopped_dns.is_empty() {
@@ -159,7 +159,7 @@ impl Traffic {
         self.recompute_outcomes(&groups, ctx);
     }
 
-    /// The lengths of the outages of the DNS pods that a client group of another workload has suffered up to `now`.
+    /// Returns the duration of each cluster DNS outage that affected the client group up to `now`.
     pub(crate) fn dns_outages_of(&self, group: GroupId, spec: &Spec, now: Time) -> impl Iterator<Item = Span> + '_ {
         let clients = &self.groups[group];
         let is_affected = clients.addressing.is_none() && clients.resolves_service_names(spec);
@@ -168,7 +168,7 @@ impl Traffic {
 
     /// The periods in which stale conntrack entries delayed a client group's DNS queries without failing them.
     pub(crate) fn dns_delay_periods(&self, group: GroupId, now: Time) -> impl Iterator<Item = (Time, Time)> + '_ {
-        let flows = self.groups[group].addressing.as_deref().and_then(|addressing| addressing.query_flows());
-        flows.into_iter().flat_map(move |flows| flows.delayed.periods_until(now))
+        let flows = self.groups[group].addressing.as_deref().and_then(|addressing| addressing.dns_query_state());
+        flows.into_iter().flat_map(move |flows| flows.delay_periods.periods_until(now))
     }
 }

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use super::backends::Backends;
 use super::even_shares::TrafficSplit;
-use super::exposure::LossRisk;
 use super::groups::{ClientGroup, RequestShare, SimulationMode};
 use super::service_time::ServiceTimes;
+use super::time_at_risk::LossRisk;
 use crate::base::Span;
 use crate::engine::Draw;
 use crate::world::ids::{PodId, SetId};
@@ -23,7 +23,7 @@ fn add_server_errors(
 ) -> Arc<[(LossRisk, f64)]> {
     let of = |share: &RequestShare| {
         let errors = backends.error_fraction(share.pod);
-        (errors > 0.0).then_some(((Some(share.pod), Loss::ServerError), share.part * errors))
+        (errors > 0.0).then_some(((Some(share.pod), Loss::ServerError), share.fraction * errors))
     };
     loss_fractions.extend(shares.iter().filter_map(of));
     loss_fractions.sort_by_key(|(risk, _)| *risk);
@@ -58,13 +58,14 @@ pub(super) fn replica_set_metrics<'g>(
     let (mut rate, mut errors, mut p99) = (0.0, 0.0, Span::ZERO);
     for group in groups.filter(|group| group.mode != SimulationMode::Streams) {
         for share in group.current_shares().iter().filter(|share| backends.pods[share.pod].set == set) {
-            let (of, sort) = (share.part * group.clock.rate.as_f64(), backends.serving_profile(share.pod));
+            let (of, sort) =
+                (share.fraction * group.arrival_process.rate.as_f64(), backends.serving_profile(share.pod));
             let warm = backends.pods[share.pod].is_at_full_speed();
             rate += of;
-            errors += of * sort.errors;
+            errors += of * sort.error_fraction;
             let time = ServiceTimes::new(&spec.apps[sort.app], warm, spec.groups[group.id].timeout)
-                .for_contention(backends.works);
-            p99 = p99.max(time.slowed_by(sort.slower).quantile(0.99));
+                .for_contention(backends.cpus_contended);
+            p99 = p99.max(time.slowed_by(sort.slowdown_factor).quantile(0.99));
         }
     }
     (rate > 0.0).then(|| Served { rate, errors: errors / rate, p99 })
@@ -74,25 +75,25 @@ impl ClientGroup {
     /// Recomputes how successfully connected requests are distributed over pods, and which fractions of them still
     /// fail.
     pub(super) fn update_traffic_split(&mut self, backends: &Backends) {
-        let shares = self.tally.request_shares();
-        let Some(tier) = &self.tier else {
-            if backends.flawed {
-                self.beyond = add_server_errors(&shares, Vec::new(), backends);
+        let shares = self.outcome_totals.request_shares();
+        let Some(tier) = &self.proxy_tier else {
+            if backends.may_return_errors {
+                self.downstream_losses = add_server_errors(&shares, Vec::new(), backends);
             }
-            self.shares = TrafficSplit::Listed(shares);
+            self.shares = TrafficSplit::PerPod(shares);
             return;
         };
         let (mut shares, lost) = tier.backend_shares_and_losses(&shares);
-        self.beyond = add_server_errors(&shares, lost, backends);
-        let all: f64 = shares.iter().map(|share| share.part).sum();
-        shares.iter_mut().for_each(|share| share.part /= all);
-        self.shares = TrafficSplit::Listed(shares.into());
+        self.downstream_losses = add_server_errors(&shares, lost, backends);
+        let all: f64 = shares.iter().map(|share| share.fraction).sum();
+        shares.iter_mut().for_each(|share| share.fraction /= all);
+        self.shares = TrafficSplit::PerPod(shares.into());
     }
 
     /// Returns every way in which a request can currently be lost, both when connecting and afterwards.
     pub(super) fn loss_risks(&self) -> Vec<LossRisk> {
-        let mut risks = self.tally.loss_risks();
-        risks.extend(self.beyond.iter().map(|(risk, _)| *risk));
+        let mut risks = self.outcome_totals.loss_risks();
+        risks.extend(self.downstream_losses.iter().map(|(risk, _)| *risk));
         risks
     }
 
@@ -103,18 +104,18 @@ impl ClientGroup {
 
     /// Returns the fraction of requests that connect successfully but still fail.
     pub(super) fn downstream_loss_fraction(&self) -> f64 {
-        self.beyond.iter().map(|(_, share)| share).sum::<f64>().min(1.0)
+        self.downstream_losses.iter().map(|(_, share)| share).sum::<f64>().min(1.0)
     }
 
     /// Samples how many successfully connected requests fail for each cause. Returns `(cause, count, expected count)`.
     #[inline]
     pub(super) fn sample_downstream_losses(&self, count: u64, mean: f64, draw: &mut Draw) -> Vec<(LossRisk, u64, f64)> {
-        if self.beyond.is_empty() {
+        if self.downstream_losses.is_empty() {
             return Vec::new();
         }
         let (mut left, mut share) = (count, 1.0);
-        let last = if self.shares.explicit_shares().is_empty() { self.beyond.len() } else { 0 };
-        let split = self.beyond.iter().enumerate().map(|(place, (risk, part))| {
+        let last = if self.shares.explicit_shares().is_empty() { self.downstream_losses.len() } else { 0 };
+        let split = self.downstream_losses.iter().enumerate().map(|(place, (risk, part))| {
             let all = place + 1 == last;
             let count = if all { left } else { draw.binomial(left, (part / share).min(1.0)) };
             (left, share) = (left - count, share - part);
@@ -130,7 +131,7 @@ impl ClientGroup {
         backends: &Backends,
         draw: &mut Draw,
     ) -> Result<PodId, LossRisk> {
-        let pod = match &self.tier {
+        let pod = match &self.proxy_tier {
             None => connected_pod,
             Some(tier) => match tier.connect_outcomes_of(connected_pod) {
                 Some(picks) => picks.sample_outcome(draw.unit())?.pod,

@@ -1,17 +1,17 @@
 //! An optimization for workloads with thousands of healthy pods, so that one pod's change need not touch the others.
 //!
 //! While every endpoint of a client group is healthy, each client sends an equal share to every pod. The group then
-//! stores only the period during which each pod was an endpoint (a `EndpointSet`), instead of a list of per-pod shares.
-//! It returns to explicit lists as soon as any request can fail.
+//! stores only the period during which each pod was an endpoint (an `EndpointSet`), instead of a list of per-pod
+//! shares. It returns to explicit lists as soon as any request can fail.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::backends::{Backends, ConnectResponse};
 use super::groups::{Client, ClientGroup, ClientLocation, RequestShare, SimulationMode};
-use super::settle::InFlightInterval;
+use super::interval_outcomes::InFlightInterval;
+use super::routing_tables::{EndpointView, RoutingTables};
 use super::target_classes::EntryTarget;
-use super::view::{EndpointView, RoutingTables};
 use crate::base::Time;
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
@@ -20,13 +20,13 @@ use crate::world::store::Revision;
 
 /// Minimum number of endpoints for the `EndpointSet` optimization. Below it, an explicit list is cheaper, mainly in
 /// memory.
-const MIN_EVEN_ENDPOINTS: usize = 1000;
+const MIN_ENDPOINTS_FOR_EVEN_SPLIT: usize = 1000;
 
 /// How a client group's answered requests are distributed over pods.
 #[derive(Clone, Debug)]
 pub(super) enum TrafficSplit {
-    /// An explicit share for each pod.
-    Listed(Arc<[RequestShare]>),
+    /// An explicit fraction of the requests for each pod.
+    PerPod(Arc<[RequestShare]>),
     /// Equal shares: for each client, the fraction of the group's requests that it sends to each of its endpoints.
     Even(Arc<[f64]>),
 }
@@ -64,7 +64,7 @@ impl TrafficSplit {
     /// Returns the explicit per-pod shares, or an empty slice for `TrafficSplit::Even`.
     pub(super) fn explicit_shares(&self) -> &[RequestShare] {
         match self {
-            TrafficSplit::Listed(shares) => shares,
+            TrafficSplit::PerPod(shares) => shares,
             TrafficSplit::Even(_) => &[],
         }
     }
@@ -108,7 +108,7 @@ impl EndpointSet {
             self.periods.insert((pod, now), Time::NEVER);
         }
     }
-    /// Discards periods that ended by `before`, but only once ended periods outnumber current ones.
+    /// Discards endpoint periods that ended by `before`. Does nothing until ended periods outnumber current ones.
     fn prune_history(&mut self, before: Time) {
         if self.periods.len() > 2 * self.count {
             self.periods.retain(|_, until| *until > before);
@@ -120,24 +120,24 @@ impl InFlightInterval {
     /// Returns the fraction of this interval's requests that went to or through the pod.
     pub(super) fn fraction_at_pod(&self, pod: PodId, periods: &EndpointPeriods) -> f64 {
         match &self.shares {
-            TrafficSplit::Listed(shares) => {
-                shares.iter().filter(|share| share.goes_through(pod)).map(|share| share.part).sum::<f64>()
+            TrafficSplit::PerPod(shares) => {
+                shares.iter().filter(|share| share.goes_through(pod)).map(|share| share.fraction).sum::<f64>()
             }
             TrafficSplit::Even(parts) => {
                 let there =
-                    |periods: &Vec<EndpointPeriod>| periods.iter().any(|period| period.contains(self.flow.from));
+                    |periods: &Vec<EndpointPeriod>| periods.iter().any(|period| period.contains(self.requests.from));
                 parts.iter().zip(&periods.0).filter(|(_, periods)| there(periods)).map(|(part, _)| part).sum::<f64>()
             }
         }
     }
 }
 
-/// Whether the client has at least `MIN_EVEN_ENDPOINTS` endpoints, all healthy and evenly weighted.
+/// Whether the client has at least `MIN_ENDPOINTS_FOR_EVEN_SPLIT` endpoints, all healthy and evenly weighted.
 fn has_many_equal_endpoints(client: &Client, app: AppId, views: &RoutingTables) -> bool {
     let ClientLocation::Node(node) = client.location else { return false };
-    client.picks.good.len() >= MIN_EVEN_ENDPOINTS
-        && client.picks.bad.is_empty()
-        && client.stale.is_empty()
+    client.connect_outcomes.successes.len() >= MIN_ENDPOINTS_FOR_EVEN_SPLIT
+        && client.connect_outcomes.failures.is_empty()
+        && client.stale_conntrack.is_empty()
         && views.node_view(node, app).is_some_and(EndpointView::is_evenly_weighted)
 }
 
@@ -162,7 +162,9 @@ fn expand_even_shares(
         first.1 += if same { later.1 } else { 0.0 };
         same
     });
-    all.into_iter().map(|(pod, part)| RequestShare { via: EntryTarget::Direct, front: None, pod, part }).collect()
+    all.into_iter()
+        .map(|(pod, part)| RequestShare { via: EntryTarget::Direct, proxy_pod: None, pod, fraction: part })
+        .collect()
 }
 
 impl ClientGroup {
@@ -173,16 +175,17 @@ impl ClientGroup {
             |clients: &[Client]| clients.iter().all(|client| has_many_equal_endpoints(client, self.app, views));
         let may = !self.clients.is_empty()
             && are_crowds(&self.clients)
-            && self.tier.is_none()
+            && self.proxy_tier.is_none()
             && self.addressing.is_none()
-            && self.mode == SimulationMode::Counts
+            && self.mode == SimulationMode::Aggregated
             && ctx.spec.groups[self.id].connections == Connections::New
-            && !backends.nameless
-            && !backends.flawed
-            && !backends.lists;
+            && !backends.dns_down
+            && !backends.may_return_errors
+            && !backends.forces_per_pod_shares;
         if may {
-            let pods =
-                |client: &Client| EndpointSet::from_pods(client.picks.good.iter().map(|(path, _)| path.pod), ctx.now);
+            let pods = |client: &Client| {
+                EndpointSet::from_pods(client.connect_outcomes.successes.iter().map(|(path, _)| path.pod), ctx.now)
+            };
             self.endpoint_sets = self.clients.iter().map(pods).collect();
             self.recompute_even_shares();
         }
@@ -215,13 +218,13 @@ impl ClientGroup {
         for pod in ctx.store.endpoints_touched(from, to).filter(|pod| ctx.store.pods().app(*pod) == app) {
             if !view.has_ready_endpoint(pod) {
                 endpoint_set.remove(pod, ctx.now);
-            } else if backends.connect_response(Some(node), pod) == ConnectResponse::Serves {
+            } else if backends.connect_response(Some(node), pod) == ConnectResponse::Accept {
                 endpoint_set.insert(pod, ctx.now);
             } else {
                 return false;
             }
         }
-        let goes_on = endpoint_set.count >= MIN_EVEN_ENDPOINTS;
+        let goes_on = endpoint_set.count >= MIN_ENDPOINTS_FOR_EVEN_SPLIT;
         if goes_on {
             self.recompute_even_shares();
         }
@@ -233,7 +236,7 @@ impl ClientGroup {
     pub(super) fn even_shares_stay_valid(&self, pod: PodId, backends: &Backends) -> bool {
         let serves = |(client, endpoint_set): (&Client, &EndpointSet)| {
             !endpoint_set.contains(pod)
-                || backends.connect_response(client.location.node(), pod) == ConnectResponse::Serves
+                || backends.connect_response(client.location.node(), pod) == ConnectResponse::Accept
         };
         !self.endpoint_sets.is_empty() && self.clients.iter().zip(&self.endpoint_sets).all(serves)
     }
@@ -244,12 +247,12 @@ impl ClientGroup {
         if self.endpoint_sets.is_empty() {
             return false;
         }
-        self.shares = TrafficSplit::Listed(self.current_shares().into());
+        self.shares = TrafficSplit::PerPod(self.current_shares().into());
         let endpoint_sets = std::mem::take(&mut self.endpoint_sets);
-        for past in &mut self.past {
+        for past in &mut self.in_flight_intervals {
             if let TrafficSplit::Even(parts) = &past.shares {
-                let at = past.flow.from;
-                past.shares = TrafficSplit::Listed(
+                let at = past.requests.from;
+                past.shares = TrafficSplit::PerPod(
                     expand_even_shares(parts, &endpoint_sets, |period| period.contains(at)).into(),
                 );
             }
@@ -260,7 +263,7 @@ impl ClientGroup {
     /// Returns the current distribution of answered requests as an explicit per-pod list.
     pub(super) fn current_shares(&self) -> Vec<RequestShare> {
         match &self.shares {
-            TrafficSplit::Listed(shares) => shares.to_vec(),
+            TrafficSplit::PerPod(shares) => shares.to_vec(),
             TrafficSplit::Even(parts) => expand_even_shares(parts, &self.endpoint_sets, EndpointPeriod::is_ongoing),
         }
     }
@@ -275,7 +278,7 @@ impl ClientGroup {
             first.map(|((pod, _), _)| *pod)
         };
         match &self.shares {
-            TrafficSplit::Listed(shares) => shares.first().map(|share| share.pod),
+            TrafficSplit::PerPod(shares) => shares.first().map(|share| share.pod),
             TrafficSplit::Even(_) => self.endpoint_sets.iter().filter_map(there).min(),
         }
     }
@@ -283,8 +286,8 @@ impl ClientGroup {
     /// Returns the fraction of answered requests that currently goes to or through the pod.
     pub(super) fn current_fraction_at(&self, pod: PodId) -> f64 {
         match &self.shares {
-            TrafficSplit::Listed(shares) => {
-                shares.iter().filter(|share| share.goes_through(pod)).map(|share| share.part).sum::<f64>()
+            TrafficSplit::PerPod(shares) => {
+                shares.iter().filter(|share| share.goes_through(pod)).map(|share| share.fraction).sum::<f64>()
             }
             TrafficSplit::Even(parts) => parts
                 .iter()
@@ -308,7 +311,8 @@ impl ClientGroup {
     /// Returns the pods that may have in-flight requests, for a group that is tracked as spreading requests evenly over
     /// all endpoints.
     pub(super) fn even_share_pods(&self) -> impl Iterator<Item = PodId> + '_ {
-        let asked = |period: EndpointPeriod| self.past.iter().any(|past| period.contains(past.flow.from));
+        let asked =
+            |period: EndpointPeriod| self.in_flight_intervals.iter().any(|past| period.contains(past.requests.from));
         let of = move |endpoint_set: &'_ EndpointSet| {
             let periods = endpoint_set
                 .periods
@@ -322,8 +326,8 @@ impl ClientGroup {
     /// Removes the pod from the record of recently sent requests, because none of its requests is still in flight.
     pub(super) fn remove_pod_from_history(&mut self, pod: PodId, now: Time) {
         self.endpoint_sets.iter_mut().for_each(|endpoint_set| endpoint_set.clear_history_of(pod, now));
-        for past in &mut self.past {
-            if let TrafficSplit::Listed(shares) = &mut past.shares
+        for past in &mut self.in_flight_intervals {
+            if let TrafficSplit::PerPod(shares) = &mut past.shares
                 && shares.iter().any(|share| share.goes_through(pod))
             {
                 *shares = shares.iter().filter(|share| !share.goes_through(pod)).copied().collect();
@@ -333,7 +337,7 @@ impl ClientGroup {
 
     /// Discards endpoint history from before the oldest request that may be in flight.
     pub(super) fn prune_endpoint_history(&mut self, now: Time) {
-        let oldest = self.past.iter().map(|past| past.flow.from).min().unwrap_or(now);
+        let oldest = self.in_flight_intervals.iter().map(|past| past.requests.from).min().unwrap_or(now);
         self.endpoint_sets.iter_mut().for_each(|endpoint_set| endpoint_set.prune_history(oldest));
     }
 }

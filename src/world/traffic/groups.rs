@@ -9,21 +9,21 @@ use super::TrafficEvent;
 use super::addressing::AddressingState;
 use super::arrivals::ArrivalProcess;
 use super::backends::{Backends, ProcessStage};
-use super::busy::BusyConnectionsDist;
-use super::calls::SingleRequests;
+use super::busy_connections::BusyConnectionDistribution;
+use super::connect_outcomes::ConnectOutcomes;
 use super::connections::ConnectionPool;
 use super::conntrack::StaleConntrack;
 use super::even_shares::{EndpointSet, TrafficSplit};
-use super::exposure::{LossRisk, TimeAtRisk};
-use super::fronts::ProxyTier;
+use super::interval_outcomes::{InFlightInterval, RequestBatch};
 use super::ledger::Ledger;
 use super::mode::simulation_mode;
-use super::picks::ConnectOutcomes;
+use super::outcome_totals::{ClientOutcomes, OutcomeTotals};
+use super::proxy_tier::ProxyTier;
+use super::routing_tables::RoutingTables;
 use super::service_time::ServiceTimes;
-use super::settle::{InFlightInterval, RequestBatch};
-use super::tally::{ClientOutcomes, OutcomeTotals};
-use super::target_classes::{EntryTarget, ForwardingSnapshot};
-use super::view::RoutingTables;
+use super::single_requests::SingleRequests;
+use super::target_classes::{EntryTarget, ForwardingClassSnapshot};
+use super::time_at_risk::{LossRisk, TimeAtRisk};
 use crate::base::{Name, Rate, Span, Time};
 use crate::engine::Timer;
 use crate::world::ids::{AppId, GroupId, NodeId, PodId};
@@ -41,64 +41,65 @@ pub(super) struct ClientGroup {
     /// backend itself.
     pub(super) app: AppId,
     /// The front tier (such as an ingress controller) that requests pass through, if any.
-    pub(super) tier: Option<Box<ProxyTier>>,
+    pub(super) proxy_tier: Option<Box<ProxyTier>>,
     pub(super) mode: SimulationMode,
     /// The clients, sorted by location. Each sends an equal share of the group's requests.
     pub(super) clients: Vec<Client>,
-    pub(super) clock: ArrivalProcess,
+    pub(super) arrival_process: ArrivalProcess,
     /// All requests sent before this time have been assigned an outcome.
-    pub(super) settled: Time,
+    pub(super) counted_until: Time,
     /// Number of time intervals whose requests have been assigned outcomes. Used as the key of each interval's random
     /// samples.
-    pub(super) interval: u64,
+    pub(super) interval_count: u64,
     /// Number of times that in-flight requests were sampled. Keys those random samples.
-    pub(super) cuts: u64,
+    pub(super) interruption_count: u64,
     /// The current distribution of answered requests over pods.
     pub(super) shares: TrafficSplit,
     /// The classes of equivalent load balancer targets that `shares` refers to.
-    pub(super) classes: Option<Arc<[ForwardingSnapshot]>>,
+    pub(super) target_classes: Option<Arc<[ForwardingClassSnapshot]>>,
     /// Each client's endpoints while the optimization for large, healthy workloads is in use. Otherwise empty.
     pub(super) endpoint_sets: Vec<EndpointSet>,
     /// Causes of failure after connecting, each with its fraction of the requests that reach a pod.
-    pub(super) beyond: Arc<[(LossRisk, f64)]>,
+    pub(super) downstream_losses: Arc<[(LossRisk, f64)]>,
     /// The probabilities that connections succeed or fail, summed over all clients.
-    pub(super) tally: OutcomeTotals,
-    /// Whether any client's contribution to `tally` was recomputed since the last `refresh`.
-    pub(super) has_moved: bool,
+    pub(super) outcome_totals: OutcomeTotals,
+    /// Whether any client's contribution to the outcome totals was recomputed since the group was last refreshed.
+    pub(super) outcome_totals_changed: bool,
     /// Whether the connections that existed before the run have been opened.
-    stood: bool,
+    initial_connections_opened: bool,
     /// Cached distribution of busy connections for unbounded pools, keyed by request rate, client count and CPU
     /// contention.
-    need: Option<((Rate, usize, bool), Arc<BusyConnectionsDist>)>,
+    cached_busy_distribution: Option<((Rate, usize, bool), Arc<BusyConnectionDistribution>)>,
     /// Total requests sent over keep-alive connections, as `(count, expected count)`.
-    pub(super) sent: (u64, f64),
+    pub(super) keep_alive_sent: (u64, f64),
     /// Recent intervals whose requests are counted as answered but may still be in flight.
-    pub(super) past: VecDeque<InFlightInterval>,
-    /// Whether `past` may be out of time order, which only retries cause.
-    pub(super) is_past_unordered: bool,
+    pub(super) in_flight_intervals: VecDeque<InFlightInterval>,
+    /// Whether the recorded in-flight intervals may be out of time order, which only retries cause.
+    pub(super) is_in_flight_unsorted: bool,
     /// Failed attempts that are waiting for their retry.
     pub(super) retries: Vec<RequestBatch>,
     /// The longest possible time from sending a request to its response.
-    pub(super) reach: Span,
+    pub(super) max_time_in_flight: Span,
     /// The fraction of requests that exceed the client timeout, indexed by `[CPUs contended][pod at full speed]`.
-    pub(super) given_up: [[f64; 2]; 2],
-    pub(super) exposure: TimeAtRisk,
+    pub(super) timeout_fractions: [[f64; 2]; 2],
+    pub(super) time_at_risk: TimeAtRisk,
     /// Start of the current total outage, in which every request fails.
-    outage: Option<Time>,
-    pub(super) calls: SingleRequests,
-    /// Set unless the clients open TCP connections to a Service address.
+    outage_start: Option<Time>,
+    pub(super) single_requests: SingleRequests,
+    /// State for clients that send DNS queries or cache pod addresses. `None` if they open TCP connections to a Service
+    /// address.
     pub(super) addressing: Option<Box<AddressingState>>,
-    stale_alarm: Timer,
+    dns_or_conntrack_timer: Timer,
 }
 
 /// How a client group's requests are simulated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SimulationMode {
-    /// As counts per interval, without individual requests.
-    Counts,
-    /// Individually, with events for each request.
-    Calls,
-    /// As long-lived streams.
+    /// Requests are counted per time interval, without an event for each request.
+    Aggregated,
+    /// Each request is simulated individually, with its own events.
+    PerRequest,
+    /// Requests are simulated as long-lived streams.
     Streams,
 }
 
@@ -110,23 +111,24 @@ pub(super) enum ClientLocation {
     Outside,
 }
 
-/// One client of a group.
+/// One simulated client of a client group, with its own connection pool and conntrack entries.
 #[derive(Clone, Debug)]
 pub(super) struct Client {
     pub(super) location: ClientLocation,
     pub(super) name: Name,
-    pub(super) picks: ConnectOutcomes,
+    pub(super) connect_outcomes: ConnectOutcomes,
     /// The unresponsive pods that the client can select, each with its fraction of new connections.
-    pub(super) holes: Arc<[(PodId, f64)]>,
+    pub(super) black_holed_pods: Arc<[(PodId, f64)]>,
     pub(super) pool: ConnectionPool,
-    pub(super) stale: StaleConntrack,
-    /// The version of the client's stale conntrack entries (`stale`) when its contribution to the group's totals
-    /// (`part`) was last computed.
-    counted: u64,
+    pub(super) stale_conntrack: StaleConntrack,
+    /// The version of the client's stale conntrack entries when its contribution to the group's totals was last
+    /// computed.
+    counted_conntrack_version: u64,
     /// The client's contribution to the group's `OutcomeTotals`.
-    part: ClientOutcomes,
-    /// The group's `sent` total when this client's pool was last updated. Used while the pool is reconnecting.
-    mark: (u64, f64),
+    contribution: ClientOutcomes,
+    /// The group's total of sent requests when this client's pool was last updated. Used while the pool is
+    /// reconnecting.
+    sent_at_last_pool_update: (u64, f64),
 }
 
 /// The fraction of a client group's answered requests that goes to a pod, optionally through a load balancer target.
@@ -134,15 +136,15 @@ pub(super) struct Client {
 pub(super) struct RequestShare {
     pub(super) via: EntryTarget,
     /// The ingress controller or frontend pod that these requests pass through, if any.
-    pub(super) front: Option<PodId>,
+    pub(super) proxy_pod: Option<PodId>,
     pub(super) pod: PodId,
-    pub(super) part: f64,
+    pub(super) fraction: f64,
 }
 
 impl RequestShare {
     /// Whether these requests go to or through the pod.
     pub(super) fn goes_through(&self, pod: PodId) -> bool {
-        self.pod == pod || self.front == Some(pod)
+        self.pod == pod || self.proxy_pod == Some(pod)
     }
 }
 
@@ -162,12 +164,12 @@ impl ClientLocation {
 impl Client {
     /// Whether the client's pool is reopening connections with no risk of losing a request.
     pub(super) fn is_refilling_pool(&self) -> bool {
-        self.part.refills
+        self.contribution.is_refilling_pool
     }
     /// Returns the group's requests since the last call as `(count, expected count)`, given its running total
     /// `running_total`.
     pub(super) fn take_requests_since_last_call(&mut self, running_total: (u64, f64)) -> (u64, f64) {
-        let (count, mean) = std::mem::replace(&mut self.mark, running_total);
+        let (count, mean) = std::mem::replace(&mut self.sent_at_last_pool_update, running_total);
         (running_total.0 - count, running_total.1 - mean)
     }
     /// Returns the outcome probabilities of connections opened between `from` and `to`, including stale conntrack
@@ -178,11 +180,11 @@ impl Client {
         to: Time,
         backends: &Backends,
     ) -> Cow<'_, ConnectOutcomes> {
-        let Some(node) = self.location.node() else { return Cow::Borrowed(&self.picks) };
-        let met = self.stale.hit_fractions(from, to);
+        let Some(node) = self.location.node() else { return Cow::Borrowed(&self.connect_outcomes) };
+        let met = self.stale_conntrack.hit_fractions(from, to);
         match met.is_empty() {
-            true => Cow::Borrowed(&self.picks),
-            false => Cow::Owned(self.picks.with_stale_conntrack(&met, node, backends)),
+            true => Cow::Borrowed(&self.connect_outcomes),
+            false => Cow::Owned(self.connect_outcomes.with_stale_conntrack(&met, node, backends)),
         }
     }
 }
@@ -200,33 +202,33 @@ impl ClientGroup {
             id,
             name,
             app: spec.via.unwrap_or(spec.app),
-            tier,
+            proxy_tier: tier,
             mode: simulation_mode(spec, ctx.spec),
             clients: Vec::new(),
-            clock: ArrivalProcess::new(spec, name, ctx.draws, ctx.now),
-            settled: ctx.now,
-            interval: 0,
-            cuts: 0,
-            shares: TrafficSplit::Listed(Arc::new([])),
-            classes: None,
+            arrival_process: ArrivalProcess::new(spec, name, ctx.draws, ctx.now),
+            counted_until: ctx.now,
+            interval_count: 0,
+            interruption_count: 0,
+            shares: TrafficSplit::PerPod(Arc::new([])),
+            target_classes: None,
             endpoint_sets: Vec::new(),
-            beyond: Arc::new([]),
-            tally: OutcomeTotals::default(),
-            has_moved: false,
-            stood: false,
-            need: None,
-            sent: (0, 0.0),
-            past: VecDeque::new(),
-            is_past_unordered: false,
+            downstream_losses: Arc::new([]),
+            outcome_totals: OutcomeTotals::default(),
+            outcome_totals_changed: false,
+            initial_connections_opened: false,
+            cached_busy_distribution: None,
+            keep_alive_sent: (0, 0.0),
+            in_flight_intervals: VecDeque::new(),
+            is_in_flight_unsorted: false,
             retries: Vec::new(),
-            reach: time(app.warm_up.is_zero()).slowed_by(app.flaw.slower).max_in_flight() + delay,
-            given_up: [false, true]
+            max_time_in_flight: time(app.warm_up.is_zero()).slowed_by(app.flaw.slower).max_in_flight() + delay,
+            timeout_fractions: [false, true]
                 .map(|work| [false, true].map(|warm| time(warm).for_contention(work).timeout_fraction())),
-            exposure: TimeAtRisk::default(),
-            outage: None,
-            calls: SingleRequests::default(),
+            time_at_risk: TimeAtRisk::default(),
+            outage_start: None,
+            single_requests: SingleRequests::default(),
             addressing: ctx.store.layout().network.addressing.get(&id).map(|it| Box::new(AddressingState::new(*it))),
-            stale_alarm: Timer::default(),
+            dns_or_conntrack_timer: Timer::default(),
         };
         if let Some(at) = spec.next_change(ctx.now) {
             ctx.at(at, Event::Traffic(TrafficEvent::RateTurns { group: id }));
@@ -240,15 +242,15 @@ impl ClientGroup {
     }
     /// Returns the backend workload that finally answers the requests.
     pub(super) fn backend_workload(&self) -> AppId {
-        self.tier.as_ref().map_or(self.app, |tier| tier.end)
+        self.proxy_tier.as_ref().map_or(self.app, |tier| tier.backend_app)
     }
     /// Returns the latency that the front tier adds to a request, or zero without one.
     pub(super) fn front_tier_latency(&self, ctx: &Ctx<'_>) -> Span {
-        self.tier.as_ref().map_or(Span::ZERO, |tier| tier.added_latency(ClientGroup::network_delay(ctx)))
+        self.proxy_tier.as_ref().map_or(Span::ZERO, |tier| tier.added_latency(ClientGroup::network_delay(ctx)))
     }
     /// Recomputes the group's clients and their connection outcome probabilities from the cluster state. Call
-    /// `settle_requests` first. If `changed_node` is set, only that node or its kube-proxy rules changed, so clients on
-    /// other nodes are skipped.
+    /// `count_requests_until_now` first. If `changed_node` is set, only that node or its kube-proxy rules changed, so
+    /// clients on other nodes are skipped.
     pub(super) fn refresh_clients_and_outcomes(
         &mut self,
         changed_node: Option<NodeId>,
@@ -264,7 +266,11 @@ impl ClientGroup {
             Some(node) => self.sync_client_on(node, backends, views, ledger, ctx),
             None => self.sync_clients(backends, views, ledger, ctx),
         }
-        let changed_node = if self.stood && self.update_busy_distribution(backends, ctx) { None } else { changed_node };
+        let changed_node = if self.initial_connections_opened && self.update_busy_distribution(backends, ctx) {
+            None
+        } else {
+            changed_node
+        };
         let (places, app) = (self.affected_client_range(changed_node), self.app);
         for place in places.clone() {
             let client = &mut self.clients[place];
@@ -276,23 +282,24 @@ impl ClientGroup {
                     self.recompute_dns_based_outcomes(place, node, backends, views, ctx)
                 }
                 ClientLocation::Node(node) | ClientLocation::Pod(_, node) => {
-                    client.picks.recompute_from_node(node, app, views, backends)
+                    client.connect_outcomes.recompute_from_node(node, app, views, backends)
                 }
                 ClientLocation::Outside => {
-                    client.picks =
+                    client.connect_outcomes =
                         ConnectOutcomes::for_external_clients(app, ctx.spec.groups[self.id].timeout, backends, ctx);
-                    self.classes = client.picks.forwarding_classes();
+                    self.target_classes = client.connect_outcomes.forwarding_classes();
                 }
             }
             let client = &mut self.clients[place];
             // Only TCP connections that kube-proxy translates leave conntrack entries that are never flushed.
             let leaves_entries = || self.addressing.is_none() && !ctx.store.layout().network.has_ebpf_proxy;
-            if (!client.holes.is_empty() || !client.picks.bad.is_empty()) && leaves_entries() {
-                client.holes = client.picks.black_holed_pods();
+            if (!client.black_holed_pods.is_empty() || !client.connect_outcomes.failures.is_empty()) && leaves_entries()
+            {
+                client.black_holed_pods = client.connect_outcomes.black_holed_pods();
             }
             if ctx.now == Time::ZERO && self.mode != SimulationMode::Streams {
                 let mut draw = ctx.draws.at(Purpose::Placement as u16, self.name.with(client.name), 0);
-                client.pool.open_initial_connections(&client.picks, backends, &mut draw);
+                client.pool.open_initial_connections(&client.connect_outcomes, backends, &mut draw);
             }
         }
         if self.mode == SimulationMode::Streams {
@@ -305,15 +312,15 @@ impl ClientGroup {
         }
         self.schedule_dns_or_conntrack_timer(ctx);
         self.update_changed_client_odds(backends, ctx);
-        if let Some(tier) = &mut self.tier {
+        if let Some(tier) = &mut self.proxy_tier {
             tier.refresh_connect_outcomes(&self.clients, self.id, backends, views, ctx);
         }
         self.update_traffic_split(backends);
-        self.exposure.set_risks(self.id, self.loss_risks(), ctx.now, &mut ctx.out.facts);
+        self.time_at_risk.set_risks(self.id, self.loss_risks(), ctx.now, &mut ctx.out.facts);
         self.track_longest_outage(ledger, ctx.now);
         self.start_arrivals(ctx);
         self.try_use_even_traffic_split(views, backends, ctx);
-        self.has_moved = false;
+        self.outcome_totals_changed = false;
     }
     /// Updates the distribution of busy connections for unbounded pools. Returns whether it changed.
     fn update_busy_distribution(&mut self, backends: &Backends, ctx: &Ctx<'_>) -> bool {
@@ -321,26 +328,29 @@ impl ClientGroup {
         if spec.connections != Connections::LastUsed {
             return false;
         }
-        let of = (self.clock.rate, self.clients.len(), backends.works);
-        if self.need.as_ref().is_some_and(|(known, _)| *known == of) {
+        let of = (self.arrival_process.rate, self.clients.len(), backends.cpus_contended);
+        if self.cached_busy_distribution.as_ref().is_some_and(|(known, _)| *known == of) {
             return false;
         }
         let time = ServiceTimes::new(&ctx.spec.apps[self.backend_workload()], true, spec.timeout)
-            .for_contention(backends.works);
+            .for_contention(backends.cpus_contended);
         let time = time.with_added_delay(self.front_tier_latency(ctx));
-        let busy = Arc::new(BusyConnectionsDist::new(spec.arrivals, of.0, of.1, time, ClientGroup::network_delay(ctx)));
-        self.clients.iter_mut().for_each(|client| client.pool.busy = Some(busy.clone()));
-        self.need = Some((of, busy));
+        let busy =
+            Arc::new(BusyConnectionDistribution::new(spec.arrivals, of.0, of.1, time, ClientGroup::network_delay(ctx)));
+        self.clients.iter_mut().for_each(|client| client.pool.busy_distribution = Some(busy.clone()));
+        self.cached_busy_distribution = Some((of, busy));
         true
     }
     /// Opens the initial connections of unbounded pools. Runs once, after all clients are known.
     pub(super) fn open_initial_connections(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
-        if std::mem::replace(&mut self.stood, true) || !self.update_busy_distribution(backends, ctx) {
+        if std::mem::replace(&mut self.initial_connections_opened, true)
+            || !self.update_busy_distribution(backends, ctx)
+        {
             return;
         }
         for client in &mut self.clients {
             let mut draw = ctx.draws.at(Purpose::Placement as u16, self.name.with(client.name), 0);
-            client.pool.open_initial_connections(&client.picks, backends, &mut draw);
+            client.pool.open_initial_connections(&client.connect_outcomes, backends, &mut draw);
         }
         for place in 0..self.clients.len() {
             self.update_client_outcome_odds(place, backends, ctx);
@@ -349,7 +359,7 @@ impl ClientGroup {
     }
     /// Updates unbounded pools after the request rate or the service time has changed.
     pub(super) fn update_unbounded_connection_pools(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
-        if self.stood && self.update_busy_distribution(backends, ctx) {
+        if self.initial_connections_opened && self.update_busy_distribution(backends, ctx) {
             for place in 0..self.clients.len() {
                 self.update_client_outcome_odds(place, backends, ctx);
             }
@@ -374,22 +384,24 @@ impl ClientGroup {
         let client = &mut self.clients[client_index];
         let part =
             ClientOutcomes::from_client(client, self.mode, ctx.spec.groups[self.id].idempotent, ctx.now, backends);
-        self.tally.replace(client.location, &client.part, &part);
-        if part.refills && !client.part.refills {
-            client.mark = self.sent;
+        self.outcome_totals.replace(client.location, &client.contribution, &part);
+        if part.is_refilling_pool && !client.contribution.is_refilling_pool {
+            client.sent_at_last_pool_update = self.keep_alive_sent;
         }
-        self.has_moved = true;
-        client.part = part;
-        client.counted = client.stale.change_counter();
+        self.outcome_totals_changed = true;
+        client.contribution = part;
+        client.counted_conntrack_version = client.stale_conntrack.change_counter();
     }
     /// Recomputes the outcome probabilities of clients whose stale conntrack entries have changed. With individually
     /// simulated requests, it does so for every client whose state can change by sending requests, because nothing else
     /// records changes to their connection pools.
     fn update_changed_client_odds(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
-        for location in self.tally.clients_with_changing_odds() {
+        for location in self.outcome_totals.clients_with_changing_odds() {
             let Ok(place) = self.find_client(location) else { continue };
             let client = &self.clients[place];
-            if self.mode == SimulationMode::Calls || client.counted != client.stale.change_counter() {
+            if self.mode == SimulationMode::PerRequest
+                || client.counted_conntrack_version != client.stale_conntrack.change_counter()
+            {
                 self.update_client_outcome_odds(place, backends, ctx);
             }
         }
@@ -428,7 +440,7 @@ impl ClientGroup {
                     self.remove_client(ClientLocation::Node(node), backends, ledger, ctx);
                 }
             }
-            // Whether clients in pods or outside the cluster exist does not depend on a node's rules.
+            // Clients in pods or outside the cluster are not added or removed when a node's kube-proxy rules change.
             Place::App(_) | Place::Outside => {}
         }
     }
@@ -450,9 +462,21 @@ impl ClientGroup {
             ClientOutcomes::default(),
         );
         let holes = Arc::new([]);
-        pool.busy = self.need.as_ref().map(|(_, busy)| busy.clone());
-        self.clients
-            .insert(place, Client { location, name, picks, holes, pool, stale, counted: 0, part, mark: self.sent });
+        pool.busy_distribution = self.cached_busy_distribution.as_ref().map(|(_, busy)| busy.clone());
+        self.clients.insert(
+            place,
+            Client {
+                location,
+                name,
+                connect_outcomes: picks,
+                black_holed_pods: holes,
+                pool,
+                stale_conntrack: stale,
+                counted_conntrack_version: 0,
+                contribution: part,
+                sent_at_last_pool_update: self.keep_alive_sent,
+            },
+        );
     }
     /// Whether kube-proxy has programmed the node. Also subscribes the group to the node's rules for its workload.
     fn has_proxy_rules(&self, node: NodeId, views: &mut RoutingTables, ctx: &Ctx<'_>) -> bool {
@@ -461,7 +485,7 @@ impl ClientGroup {
     fn client_locations(&self, backends: &Backends, views: &mut RoutingTables, ctx: &Ctx<'_>) -> Vec<ClientLocation> {
         match ctx.spec.groups[self.id].place {
             Place::Pool(pool) => backends
-                .powered_nodes(pool)
+                .powered_on_nodes(pool)
                 .filter(|node| self.has_proxy_rules(*node, views, ctx))
                 .map(ClientLocation::Node)
                 .collect(),
@@ -481,7 +505,7 @@ impl ClientGroup {
         let finishes = match location {
             ClientLocation::Pod(pod, node) => {
                 backends.host_state(node).powered
-                    && matches!(backends.pods[pod].life, ProcessStage::Announcing | ProcessStage::Closing)
+                    && matches!(backends.pods[pod].stage, ProcessStage::Draining | ProcessStage::Closing)
             }
             ClientLocation::Node(_) | ClientLocation::Outside => false,
         };
@@ -490,7 +514,7 @@ impl ClientGroup {
             self.abandon_requests_of(location, backends, ledger, ctx);
         }
         let client = self.clients.remove(place);
-        self.tally.remove(location, &client.part);
+        self.outcome_totals.remove(location, &client.contribution);
         if self.mode == SimulationMode::Streams {
             let streams: u64 = client.pool.open.iter().map(|open| open.count).sum();
             ledger.in_flight -= streams;
@@ -503,21 +527,25 @@ impl ClientGroup {
         let Connections::Stream { count } = ctx.spec.groups[self.id].connections else { return };
         let open = |client: &Client| client.pool.open.iter().map(|open| open.count).sum::<u64>();
         let missing = u64::from(count).saturating_sub(self.clients.iter().map(open).sum());
-        let places: Vec<(usize, f64)> =
-            self.clients.iter().enumerate().map(|(i, c)| (i, c.picks.keep_alive_probability(backends))).collect();
+        let places: Vec<(usize, f64)> = self
+            .clients
+            .iter()
+            .enumerate()
+            .map(|(i, c)| (i, c.connect_outcomes.keep_alive_probability(backends)))
+            .collect();
         let mut willing = places.iter().filter(|(_, keeps)| *keeps > 0.0).count() as u64;
         if missing == 0 || willing == 0 {
             return;
         }
-        let mut draw = ctx.draw(Purpose::Connections, self.name, self.interval);
-        self.interval += 1;
+        let mut draw = ctx.draw(Purpose::Connections, self.name, self.interval_count);
+        self.interval_count += 1;
         let mut left = missing;
         for (place, _) in places.into_iter().filter(|(_, keeps)| *keeps > 0.0) {
             let part = draw.binomial(left, 1.0 / willing as f64);
             (left, willing) = (left - part, willing - 1);
             let client = &mut self.clients[place];
             client.pool.size = open(client) + part;
-            client.pool.open_initial_connections(&client.picks, backends, &mut draw);
+            client.pool.open_initial_connections(&client.connect_outcomes, backends, &mut draw);
         }
         ledger.sent += missing;
         ledger.attempts += missing;
@@ -525,11 +553,11 @@ impl ClientGroup {
     }
 
     pub(super) fn track_longest_outage(&mut self, ledger: &mut Ledger, now: Time) {
-        if let Some(since) = self.outage {
+        if let Some(since) = self.outage_start {
             ledger.longest_outage = ledger.longest_outage.max(now.since(since));
         }
-        let all_fail = self.tally.all_fail(self.clients.len()) || self.all_fail_downstream();
-        self.outage = if all_fail { self.outage.or(Some(now)) } else { None };
+        let all_fail = self.outcome_totals.all_fail(self.clients.len()) || self.all_fail_downstream();
+        self.outage_start = if all_fail { self.outage_start.or(Some(now)) } else { None };
     }
 
     /// Sets a timer for the next DNS lookup of a client, or for when requests next start or stop hitting stale conntrack
@@ -540,23 +568,24 @@ impl ClientGroup {
             None => self.expire_conntrack_entries(ctx.now),
         };
         if let Some(at) = next {
-            let generation = self.stale_alarm.arm();
+            let generation = self.dns_or_conntrack_timer.arm();
             ctx.at(at, Event::Traffic(TrafficEvent::StaleEnds { group: self.id, generation }));
         }
     }
     /// Drops expired conntrack entries. Returns when requests next start or stop hitting the remaining ones.
     fn expire_conntrack_entries(&mut self, now: Time) -> Option<Time> {
-        let restless = self.tally.clients_with_changing_odds();
+        let restless = self.outcome_totals.clients_with_changing_odds();
         if restless.is_empty() {
             return None;
         }
         let places: Vec<usize> = restless.into_iter().filter_map(|location| self.find_client(location).ok()).collect();
-        let last = places.iter().filter_map(|place| self.clients[*place].stale.expire(now)).max();
-        let next = places.iter().filter_map(|place| self.clients[*place].stale.next_misrouting_change_at(now)).min();
+        let last = places.iter().filter_map(|place| self.clients[*place].stale_conntrack.expire(now)).max();
+        let next =
+            places.iter().filter_map(|place| self.clients[*place].stale_conntrack.next_misrouting_change_at(now)).min();
         next.or(last)
     }
     pub(super) fn is_current_dns_or_conntrack_timer(&self, generation: crate::engine::Generation) -> bool {
-        self.stale_alarm.is_current(generation)
+        self.dns_or_conntrack_timer.is_current(generation)
     }
 
     /// Returns the requests per second that go to or through the pod.
@@ -564,11 +593,11 @@ impl ClientGroup {
         if self.mode == SimulationMode::Streams {
             return 0.0;
         }
-        self.current_fraction_at(pod) * self.clock.rate.as_f64()
+        self.current_fraction_at(pod) * self.arrival_process.rate.as_f64()
     }
     /// Returns the keep-alive connections to the pod as `(count, requests per second on each)`.
     pub(super) fn connections_to(&self, pod: PodId) -> impl Iterator<Item = (u64, f64)> + '_ {
-        let rate = self.clock.rate.as_f64() / self.clients.len().max(1) as f64;
+        let rate = self.arrival_process.rate.as_f64() / self.clients.len().max(1) as f64;
         let kept = self.clients.iter().filter(|_| self.mode != SimulationMode::Streams);
         kept.flat_map(move |client| client.pool.connections_to(pod)).map(move |(count, share)| (count, share * rate))
     }

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use super::Traffic;
 use super::backends::Backends;
-use super::cuts::Interruption;
+use super::connect_outcomes::node_forwarding;
 use super::even_shares::TrafficSplit;
 use super::groups::{ClientGroup, RequestShare, SimulationMode};
+use super::interruptions::Interruption;
+use super::interval_outcomes::InFlightInterval;
 use super::ledger::Ledger;
-use super::picks::node_forwarding;
-use super::settle::InFlightInterval;
-use super::target_classes::{BalancerTargets, ClassId, EntryTarget, ForwardingHistory, ForwardingSnapshot};
+use super::target_classes::{BalancerTargets, ClassId, EntryTarget, ForwardingClassSnapshot, ForwardingHistory};
 use crate::base::Time;
 use crate::world::ids::{AppId, GroupId, NodeId};
 use crate::world::messages::effects::Ctx;
@@ -23,7 +23,7 @@ impl Traffic {
         let before = self.backends.balancer_targets(app).map_or(0, |classes| classes.targets().len());
         self.on_some_targets_changed(
             app,
-            &TargetListChange { removed: 0..before, added: ctx.targets.of(app).len() },
+            &TargetListChange { removed: 0..before, added_count: ctx.targets.of(app).len() },
             ctx,
         );
     }
@@ -53,11 +53,11 @@ impl Traffic {
     pub(super) fn start_tracking_lb_targets(&mut self, ctx: &Ctx<'_>) {
         for app in ctx.spec.apps.ids() {
             let groups = self.external_client_groups(app, ctx.spec);
-            let Some(reach) = groups.iter().map(|id| self.groups[*id].reach).max() else { continue };
+            let Some(reach) = groups.iter().map(|id| self.groups[*id].max_time_in_flight).max() else { continue };
             self.backends.add_balancer(app, BalancerTargets::new(reach));
             self.apply_target_changes(
                 app,
-                &TargetListChange { removed: 0..0, added: ctx.targets.of(app).len() },
+                &TargetListChange { removed: 0..0, added_count: ctx.targets.of(app).len() },
                 &groups,
                 ctx,
             );
@@ -106,13 +106,13 @@ impl Traffic {
 
     fn subscribe_to_proxy_rules(&mut self, node: NodeId, app: AppId, groups: &[GroupId], ctx: &Ctx<'_>) {
         for group in groups {
-            self.views.track_rules(node, app, *group, ctx);
+            self.routing_tables.track_rules(node, app, *group, ctx);
         }
     }
 
     fn assign_forwarding_class(&mut self, node: NodeId, app: AppId, ctx: &Ctx<'_>) {
         let policy = ctx.spec.apps[app].balancer.as_ref().map_or(ExternalPolicy::Cluster, |spec| spec.policy);
-        let forwarding = node_forwarding(node, app, policy, &self.views, &self.backends);
+        let forwarding = node_forwarding(node, app, policy, &self.routing_tables, &self.backends);
         if let Some(classes) = self.backends.balancer_targets_mut(app) {
             classes.classify_node_target(node, forwarding, ctx.now);
         }
@@ -130,7 +130,12 @@ impl Traffic {
             Place::Outside => true,
             Place::Pool(_) | Place::App(_) => false,
         };
-        self.asking[app].iter().copied().filter(outside).filter(|id| self.groups[*id].app == app).collect()
+        self.groups_by_target_app[app]
+            .iter()
+            .copied()
+            .filter(outside)
+            .filter(|id| self.groups[*id].app == app)
+            .collect()
     }
 }
 
@@ -143,8 +148,8 @@ impl ClientGroup {
         }
         match self.mode {
             SimulationMode::Streams => self.end_streams(None, cut, cut, ledger, ctx),
-            SimulationMode::Counts | SimulationMode::Calls => {
-                self.interrupt_target_requests(target, Interruption::Cut, backends, ledger, ctx)
+            SimulationMode::Aggregated | SimulationMode::PerRequest => {
+                self.interrupt_target_requests(target, Interruption::ResetConnections, backends, ledger, ctx)
             }
         }
     }
@@ -179,7 +184,7 @@ impl ViaTargetFilter {
         match (self.target, share.via) {
             (Target::Node(node), EntryTarget::Node(other)) => node == other,
             (Target::Node(_), EntryTarget::Class(id)) => class == Some(id),
-            (Target::Pod(pod), EntryTarget::Direct) => share.front.unwrap_or(share.pod) == pod,
+            (Target::Pod(pod), EntryTarget::Direct) => share.proxy_pod.unwrap_or(share.pod) == pod,
             (Target::Node(_), EntryTarget::Direct) | (Target::Pod(_), EntryTarget::Node(_) | EntryTarget::Class(_)) => {
                 false
             }
@@ -188,43 +193,44 @@ impl ViaTargetFilter {
 
     /// Returns the fraction of the requests sent in `interval` that went through this load balancer target.
     pub(super) fn request_fraction_via_target(&self, interval: &InFlightInterval) -> f64 {
-        self.request_shares_via_target(&interval.shares, interval.flow.from)
-            .map(|share| share.part / f64::from(lb_targets_in_share(share, interval)))
+        self.request_shares_via_target(&interval.shares, interval.requests.from)
+            .map(|share| share.fraction / f64::from(lb_target_count_of_share(share, interval)))
             .sum()
     }
 
     /// Removes the requests through this load balancer target from those sent in `interval`.
     pub(super) fn remove_target_requests_from(&self, interval: &mut InFlightInterval) {
-        if self.request_shares_via_target(&interval.shares, interval.flow.from).next().is_none() {
+        if self.request_shares_via_target(&interval.shares, interval.requests.from).next().is_none() {
             return;
         }
-        let class = self.history.class_at(interval.flow.from);
+        let class = self.history.class_at(interval.requests.from);
         let rest = |share: &RequestShare| match (
             self.matches(share, class),
-            f64::from(lb_targets_in_share(share, interval)),
+            f64::from(lb_target_count_of_share(share, interval)),
         ) {
             (false, _) => Some(*share),
             (true, targets) => {
-                (targets > 1.0).then(|| RequestShare { part: share.part - share.part / targets, ..*share })
+                (targets > 1.0).then(|| RequestShare { fraction: share.fraction - share.fraction / targets, ..*share })
             }
         };
-        interval.shares = TrafficSplit::Listed(interval.shares.explicit_shares().iter().filter_map(rest).collect());
-        let without = |snapshot: &ForwardingSnapshot| {
-            let members = snapshot.members - u32::from(class == Some(snapshot.id));
-            ForwardingSnapshot { members, ..snapshot.clone() }
+        interval.shares = TrafficSplit::PerPod(interval.shares.explicit_shares().iter().filter_map(rest).collect());
+        let without = |snapshot: &ForwardingClassSnapshot| {
+            let members = snapshot.node_count - u32::from(class == Some(snapshot.id));
+            ForwardingClassSnapshot { node_count: members, ..snapshot.clone() }
         };
-        interval.classes = interval.classes.as_ref().map(|classes| Arc::from_iter(classes.iter().map(without)));
+        interval.target_classes =
+            interval.target_classes.as_ref().map(|classes| Arc::from_iter(classes.iter().map(without)));
     }
 }
 
-/// Returns the number of load balancer targets over which `share`, a fraction of the requests sent in `past`, is
+/// Returns the number of load balancer targets over which `share`, a fraction of the requests sent in `interval`, is
 /// spread.
-fn lb_targets_in_share(share: &RequestShare, past: &InFlightInterval) -> u32 {
+fn lb_target_count_of_share(share: &RequestShare, interval: &InFlightInterval) -> u32 {
     match share.via {
         EntryTarget::Direct | EntryTarget::Node(_) => 1,
         EntryTarget::Class(id) => {
-            let mut classes = past.classes.as_deref().unwrap_or_default().iter();
-            classes.find(|class| class.id == id).map_or(1, |class| class.members)
+            let mut classes = interval.target_classes.as_deref().unwrap_or_default().iter();
+            classes.find(|class| class.id == id).map_or(1, |class| class.node_count)
         }
     }
 }

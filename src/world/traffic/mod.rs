@@ -2,7 +2,7 @@
 //!
 //! Each client group's requests are *settled* (counted and assigned an outcome) once per interval between changes that
 //! affect the group. There is no event per request, so the cost does not depend on the request rate. Pod state
-//! (`Backends`), the nodes' kube-proxy rules (`RoutingTables`) and the clients' connections (`Pool`) change only
+//! (`Backends`), the nodes' kube-proxy rules (`RoutingTables`) and the clients' connections (`ConnectionPool`) change only
 //! between intervals.
 //!
 //! Given the cluster's history, results are exact for groups that use
@@ -22,37 +22,37 @@
 
 mod address_cache;
 mod addressing;
+mod affected_groups;
 mod arrivals;
 mod backends;
 mod balancer_retries;
-mod busy;
-mod calls;
+mod busy_connections;
+mod connect_outcomes;
 mod connections;
 mod conntrack;
-mod cuts;
 mod dns;
 mod downstream;
 mod even_shares;
-mod exposure;
 mod faults;
-mod flows;
-mod fronts;
 mod groups;
-mod last_used;
+mod interruptions;
+mod interval_outcomes;
 mod ledger;
 mod load_balancers;
 mod mode;
-mod picks;
+mod mru_pool;
+mod outcome_totals;
 mod process;
-mod relevance;
+mod proxy_tier;
 mod replicated;
+mod request_shares;
+mod routing_tables;
 mod service_time;
-mod settle;
-mod tally;
+mod single_requests;
 mod target_classes;
 #[cfg(test)]
 mod tests;
-mod view;
+mod time_at_risk;
 
 pub use downstream::Served;
 pub use faults::TrafficDisturbance;
@@ -61,9 +61,9 @@ pub use ledger::{Latency, Ledger};
 use std::sync::Arc;
 
 use backends::{Backends, ProcessStage};
-use calls::PodQueues;
 use groups::ClientGroup;
-use view::{NAT_COMMIT_DELAY, RoutingTables, RuleChanges};
+use routing_tables::{NAT_COMMIT_DELAY, RoutingTables, RuleChanges};
+use single_requests::PodQueues;
 
 use crate::base::{IdVec, Name, Time};
 use crate::engine::Generation;
@@ -80,49 +80,49 @@ use crate::world::tables::serving::Serving;
 pub enum TrafficEvent {
     /// A pod's process starts listening for connections.
     Listens {
-        /// The pod.
+        /// The pod whose process the event is for.
         pod: PodId,
         /// The process generation within the pod. The event is ignored if that process has ended.
         process: u32,
     },
     /// A pod's process starts handling SIGTERM.
     Reacts {
-        /// The pod.
+        /// The pod whose process the event is for.
         pod: PodId,
         /// The process generation within the pod. The event is ignored if that process has ended.
         process: u32,
     },
     /// A draining process has announced its shutdown on all connections and stops accepting new ones.
     Closes {
-        /// The pod.
+        /// The pod whose process the event is for.
         pod: PodId,
         /// The process generation within the pod. The event is ignored if that process has ended.
         process: u32,
     },
     /// A process has answered its last request, and exits.
     Exits {
-        /// The pod.
+        /// The pod whose process the event is for.
         pod: PodId,
         /// The process generation within the pod. The event is ignored if that process has ended.
         process: u32,
     },
     /// A process finishes its warm-up period and serves at full speed.
     WarmedUp {
-        /// The pod.
+        /// The pod whose process the event is for.
         pod: PodId,
         /// The process generation within the pod. The event is ignored if that process has ended.
         process: u32,
     },
     /// A process with a concurrency limit finishes one request, which frees a worker.
     Frees {
-        /// The pod.
+        /// The pod whose process the event is for.
         pod: PodId,
         /// The process generation within the pod. The event is ignored if that process has ended.
         process: u32,
     },
     /// A client group's request rate changes.
     RateTurns {
-        /// The client group.
+        /// The client group that the event is for.
         group: GroupId,
     },
     /// A period of contention on the CPUs shared by all hosts ends, unless it was extended.
@@ -135,7 +135,7 @@ pub enum TrafficEvent {
     /// A client group's new connections start or stop hitting stale conntrack entries, or one of its clients replaces
     /// its stale pod addresses.
     StaleEnds {
-        /// The client group.
+        /// The client group that the event is for.
         group: GroupId,
         /// The timer generation. The event is ignored if the timer was set again since.
         generation: Generation,
@@ -153,7 +153,7 @@ pub enum TrafficEvent {
         group: GroupId,
         /// The request's index in the group's slab of open requests.
         call: u32,
-        /// The slab entry's generation. The event is ignored if the entry was freed since.
+        /// The generation of the request's slab entry. The event is ignored if that entry has since been freed.
         generation: u32,
     },
     /// An individually simulated request reaches the client's timeout.
@@ -162,7 +162,7 @@ pub enum TrafficEvent {
         group: GroupId,
         /// The request's index in the group's slab of open requests.
         call: u32,
-        /// The slab entry's generation. The event is ignored if the entry was freed since.
+        /// The generation of the request's slab entry. The event is ignored if that entry has since been freed.
         generation: u32,
     },
     /// A client retries an individually simulated request.
@@ -171,7 +171,7 @@ pub enum TrafficEvent {
         group: GroupId,
         /// The request's index in the group's slab of open requests.
         call: u32,
-        /// The slab entry's generation. The event is ignored if the entry was freed since.
+        /// The generation of the request's slab entry. The event is ignored if that entry has since been freed.
         generation: u32,
     },
 }
@@ -180,24 +180,24 @@ pub enum TrafficEvent {
 #[derive(Clone, Debug)]
 pub struct Traffic {
     backends: Backends,
-    views: RoutingTables,
+    routing_tables: RoutingTables,
     /// Reusable buffers for [`Traffic::rules_changed`].
     rule_changes: RuleChanges,
     groups: IdVec<GroupId, ClientGroup>,
     ledgers: IdVec<GroupId, Ledger>,
     /// For each workload, the client groups that send requests to it or through it.
-    asking: Arc<IdVec<AppId, Vec<GroupId>>>,
+    groups_by_target_app: Arc<IdVec<AppId, Vec<GroupId>>>,
     /// For each workload, the client groups that run in its pods.
-    seated: Arc<IdVec<AppId, Vec<GroupId>>>,
+    groups_by_client_app: Arc<IdVec<AppId, Vec<GroupId>>>,
     queues: PodQueues,
     /// Workloads whose newly started processes currently fail to listen (an injected fault).
-    deaf: Vec<AppId>,
+    apps_failing_to_listen: Vec<AppId>,
     /// Nodes that are CPU-starved, so their pods take twice as long per request.
-    slow: Vec<NodeId>,
+    cpu_starved_nodes: Vec<NodeId>,
     /// When the current contention on the CPUs shared by all hosts ends.
-    works_until: Time,
+    cpu_contention_until: Time,
     /// Whether to skip computing latency percentiles at the end of the run.
-    forgoes_latencies: bool,
+    skips_latency_percentiles: bool,
     /// The periods in which no pod of cluster DNS answered.
     dns_outages: dns::TimeIntervals,
 }
@@ -212,7 +212,7 @@ impl Traffic {
             backends.track_pod(pod, ctx);
             let object = ctx.store.pods().now(pod);
             if object.node.is_some() && object.is_live() && object.phase == Phase::Running {
-                backends.pods[pod].life = ProcessStage::Running;
+                backends.pods[pod].stage = ProcessStage::Running;
                 backends.set_serving(pod, Serving::Open);
                 ctx.notify(Notice::Serves(pod, Serving::Open));
             }
@@ -231,22 +231,22 @@ impl Traffic {
         }
         let mut traffic = Traffic {
             backends,
-            views: RoutingTables::default(),
+            routing_tables: RoutingTables::default(),
             rule_changes: RuleChanges::default(),
-            asking: Arc::new(asking),
-            seated: Arc::new(seated),
+            groups_by_target_app: Arc::new(asking),
+            groups_by_client_app: Arc::new(seated),
             groups: ids.iter().map(|id| ClientGroup::new(*id, ctx)).collect(),
             ledgers: ids.iter().map(|_| Ledger::default()).collect(),
             queues: PodQueues::new(),
-            deaf: Vec::new(),
-            slow: Vec::new(),
-            works_until: Time::ZERO,
-            forgoes_latencies: false,
+            apps_failing_to_listen: Vec::new(),
+            cpu_starved_nodes: Vec::new(),
+            cpu_contention_until: Time::ZERO,
+            skips_latency_percentiles: false,
             dns_outages: dns::TimeIntervals::default(),
         };
         for pod in ctx.store.pods().ids() {
             if ctx.spec.apps[ctx.store.pods().app(pod)].router.is_some() {
-                traffic.views.update_ingress_routes(pod, ctx.store.revision(), ctx);
+                traffic.routing_tables.update_ingress_routes(pod, ctx.store.revision(), ctx);
             }
         }
         traffic.start_tracking_lb_targets(ctx);
@@ -285,7 +285,7 @@ impl Traffic {
                 self.handle_sigterm(pod, ctx)
             }
             TrafficEvent::Closes { pod, process } if self.is_current_process(pod, process) => {
-                self.close_listener(pod, cuts::Interruption::CloseTold, ctx);
+                self.close_listener(pod, interruptions::Interruption::CloseAfterAnnounce, ctx);
             }
             TrafficEvent::Exits { pod, process } if self.is_current_process(pod, process) => {
                 self.exit_when_idle(pod, ctx)
@@ -303,7 +303,7 @@ impl Traffic {
             | TrafficEvent::WarmedUp { .. }
             | TrafficEvent::Frees { .. } => {}
             TrafficEvent::RateTurns { group } => self.on_rate_change(group, ctx),
-            TrafficEvent::ProcessorsRest if ctx.now >= self.works_until => self.set_cpu_contention(false, ctx),
+            TrafficEvent::ProcessorsRest if ctx.now >= self.cpu_contention_until => self.set_cpu_contention(false, ctx),
             TrafficEvent::ProcessorsRest => {}
             TrafficEvent::Forwards { node } => self.on_nat_table_committed(node, ctx),
             TrafficEvent::StaleEnds { group, generation } => {
@@ -358,7 +358,7 @@ impl Traffic {
     /// Applies a kube-proxy sync that moved a node's rules from EndpointSlice revision `from` to `to`.
     pub fn rules_changed(&mut self, node: NodeId, from: Revision, to: Revision, ctx: &mut Ctx<'_>) {
         let mut changes = std::mem::take(&mut self.rule_changes);
-        self.views.collect_proxy_rule_changes(node, from, to, &mut changes, ctx);
+        self.routing_tables.collect_proxy_rule_changes(node, from, to, &mut changes, ctx);
         if !changes.apps.is_empty() {
             self.apply_proxy_rules(node, from, to, &mut changes, ctx);
         }
@@ -374,12 +374,12 @@ impl Traffic {
     ) {
         // A node's first sync adds a client, which changes every other client's share of the requests.
         self.count_requests_for_node((from != Revision(0)).then_some(node), &changes.groups, ctx);
-        if self.views.update_rules(node, changes, from, to, ctx) {
+        if self.routing_tables.update_rules(node, changes, from, to, ctx) {
             let mut draw = ctx.draw(Purpose::ProxySync, self.backends.node_name(node).part(1), to.0);
             ctx.after(NAT_COMMIT_DELAY.sample(&mut draw), Event::Traffic(TrafficEvent::Forwards { node }));
         }
         changes.apps.retain(|app| self.reclassify_node_target(node, *app, ctx));
-        let (views, backends, reclassified) = (&self.views, &self.backends, &changes.apps);
+        let (views, backends, reclassified) = (&self.routing_tables, &self.backends, &changes.apps);
         changes.groups.retain(|id| {
             let group = &mut self.groups[*id];
             let rests = group.depends_only_on_endpoints(ctx) && views.last_sync_kept_destinations(node, group.app)
@@ -389,9 +389,9 @@ impl Traffic {
         self.recompute_outcomes_for_node(Some(node), &changes.groups, ctx);
     }
     fn on_nat_table_committed(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        let RuleChanges { apps, groups, .. } = self.views.changes_awaiting_nat_commit(node);
+        let RuleChanges { apps, groups, .. } = self.routing_tables.changes_awaiting_nat_commit(node);
         self.count_requests_for_node(Some(node), &groups, ctx);
-        self.views.commit_nat_table(node);
+        self.routing_tables.commit_nat_table(node);
         for app in apps {
             self.reclassify_node_target(node, app, ctx);
         }
@@ -399,23 +399,23 @@ impl Traffic {
     }
     /// Marks the CPUs shared by all hosts as contended until `until`.
     pub fn processors_work(&mut self, until: Time, ctx: &mut Ctx<'_>) {
-        if until <= self.works_until.max(ctx.now) {
+        if until <= self.cpu_contention_until.max(ctx.now) {
             return;
         }
-        self.works_until = until;
+        self.cpu_contention_until = until;
         ctx.at(until, Event::Traffic(TrafficEvent::ProcessorsRest));
         self.set_cpu_contention(true, ctx);
     }
     /// Whether the CPUs shared by all hosts are contended.
     #[cfg(test)]
     fn is_cpu_contended(&self) -> bool {
-        self.backends.works
+        self.backends.cpus_contended
     }
     /// Forces per-pod request shares even for very large workloads, so that tests can check that the equal-share
     /// optimization does not change outcomes.
     #[cfg(test)]
     pub fn lists_crowds(&mut self, ctx: &mut Ctx<'_>) {
-        self.backends.lists = true;
+        self.backends.forces_per_pod_shares = true;
         let all: Vec<GroupId> = self.groups.ids().collect();
         self.recompute_outcomes(&all, ctx);
     }
@@ -427,29 +427,29 @@ impl Traffic {
         };
         let groups: Vec<GroupId> = self.groups.ids().filter(inside).collect();
         self.count_requests_until_now(&groups, ctx);
-        self.backends.nameless = !answers;
+        self.backends.dns_down = !answers;
         self.recompute_outcomes(&groups, ctx);
     }
     fn set_cpu_contention(&mut self, is_contended: bool, ctx: &mut Ctx<'_>) {
-        if self.backends.works == is_contended {
+        if self.backends.cpus_contended == is_contended {
             return;
         }
         let notices = |id: &GroupId| ctx.spec.apps[ctx.spec.groups[*id].app].latency_busy.is_some();
         let groups: Vec<GroupId> = self.groups.ids().filter(notices).collect();
         self.count_requests_until_now(&groups, ctx);
-        self.backends.works = is_contended;
+        self.backends.cpus_contended = is_contended;
         groups.iter().for_each(|id| self.groups[*id].update_unbounded_connection_pools(&self.backends, ctx));
     }
     /// Moves ingress controller pod `front` to EndpointSlice revision `to`.
     pub fn routes_changed(&mut self, front: PodId, to: Revision, ctx: &mut Ctx<'_>) {
-        let groups = self.views.client_groups_through(front);
+        let groups = self.routing_tables.client_groups_through(front);
         self.count_requests_until_now(&groups, ctx);
-        self.views.update_ingress_routes(front, to, ctx);
+        self.routing_tables.update_ingress_routes(front, to, ctx);
         self.recompute_outcomes(&groups, ctx);
     }
     /// Skips computing latency percentiles and the final in-flight count, which cost more than all other totals.
     pub(crate) fn disable_latency_recording(&mut self) {
-        self.forgoes_latencies = true;
+        self.skips_latency_percentiles = true;
     }
     /// Assigns outcomes to all requests sent so far and computes the final totals. Call this at the end of the run.
     pub fn finish(&mut self, ctx: &mut Ctx<'_>) {
@@ -458,7 +458,7 @@ impl Traffic {
         for id in all {
             let (group, ledger) = (&mut self.groups[id], &mut self.ledgers[id]);
             group.finalize_ledger(ledger, ctx);
-            if !self.forgoes_latencies {
+            if !self.skips_latency_percentiles {
                 group.count_in_flight_at_end(&self.backends, ledger, ctx);
                 group.compute_latency_percentiles(ledger, ctx);
             }
@@ -466,14 +466,14 @@ impl Traffic {
     }
     /// Whether any client will still start or stop hitting stale conntrack entries after `now`.
     pub(crate) fn has_pending_conntrack_changes(&self, now: Time) -> bool {
-        self.groups
-            .iter()
-            .any(|group| group.clients.iter().any(|client| client.stale.next_misrouting_change_at(now).is_some()))
+        self.groups.iter().any(|group| {
+            group.clients.iter().any(|client| client.stale_conntrack.next_misrouting_change_at(now).is_some())
+        })
     }
     /// Returns the current request rate, error rate and latency of a ReplicaSet's pods, or `None` if they get no
     /// requests.
     pub fn served_by(&self, app: AppId, set: SetId, spec: &Spec) -> Option<Served> {
-        let groups = self.asking[app].iter().map(|id| &self.groups[*id]);
+        let groups = self.groups_by_target_app[app].iter().map(|id| &self.groups[*id]);
         downstream::replica_set_metrics(groups, set, &self.backends, spec)
     }
     /// Returns how the pod's IP address currently responds to connections.
@@ -485,7 +485,7 @@ impl Traffic {
         self.backends
             .pods
             .get(pod)
-            .is_some_and(|known| known.generation() == generation && known.life != ProcessStage::None)
+            .is_some_and(|known| known.generation() == generation && known.stage != ProcessStage::None)
     }
     fn count_requests_until_now(&mut self, groups: &[GroupId], ctx: &mut Ctx<'_>) {
         self.count_requests_for_node(None, groups, ctx);
@@ -503,19 +503,19 @@ impl Traffic {
             self.groups[id].refresh_clients_and_outcomes(
                 changed_node,
                 &self.backends,
-                &mut self.views,
+                &mut self.routing_tables,
                 &mut self.ledgers[id],
                 ctx,
             );
         }
     }
     fn on_rate_change(&mut self, id: GroupId, ctx: &mut Ctx<'_>) {
-        if self.groups[id].clock.rate_changed_at(ctx.now) {
+        if self.groups[id].arrival_process.rate_changed_at(ctx.now) {
             return;
         }
         self.count_requests_until_now(&[id], ctx);
         let (spec, group) = (&ctx.spec.groups[id], &mut self.groups[id]);
-        group.clock.update_rate(spec, group.name, ctx.draws, ctx.now);
+        group.arrival_process.update_rate(spec, group.name, ctx.draws, ctx.now);
         group.reschedule_arrival(ctx);
         group.update_unbounded_connection_pools(&self.backends, ctx);
         if let Some(at) = spec.next_change(ctx.now) {
@@ -525,11 +525,11 @@ impl Traffic {
     /// Frees one of the pod's workers and starts the next queued request that has not timed out.
     fn release_pod_worker(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(desk) = self.queues.get_mut(&pod) else { return };
-        desk.busy = desk.busy.saturating_sub(1);
+        desk.busy_workers = desk.busy_workers.saturating_sub(1);
         while let Some((group, call, generation)) = ClientGroup::next_in_queue(&mut self.queues, pod) {
             if self.groups[group].start_processing(pod, call, generation, &self.backends, ctx) {
                 if let Some(desk) = self.queues.get_mut(&pod) {
-                    desk.busy += 1;
+                    desk.busy_workers += 1;
                 }
                 return;
             }

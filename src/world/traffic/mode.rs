@@ -30,14 +30,14 @@ pub(super) fn simulation_mode(spec: &GroupSpec, cluster: &Spec) -> SimulationMod
     match (spec.connections, spec.settling) {
         (Connections::Stream { .. }, _) => SimulationMode::Streams,
         (Connections::New | Connections::KeptAlive { .. } | Connections::LastUsed, Settling::PerRequest) => {
-            SimulationMode::Calls
+            SimulationMode::PerRequest
         }
         (Connections::New | Connections::KeptAlive { .. } | Connections::LastUsed, Settling::Interval) => {
             let budget = spec.retries > 0 && spec.retry_budget.is_some();
             if budget || can_reach_concurrency_limit(spec.app, cluster) {
-                SimulationMode::Calls
+                SimulationMode::PerRequest
             } else {
-                SimulationMode::Counts
+                SimulationMode::Aggregated
             }
         }
     }

@@ -1,8 +1,8 @@
 //! The lifecycle of a workload's process, from start through SIGTERM to exit, and its effect on connections.
 
 use super::backends::{ProcessStage, ServingSpeed};
-use super::cuts::Interruption;
 use super::groups::ClientGroup;
+use super::interruptions::Interruption;
 use super::service_time::ServiceTimes;
 use super::{Traffic, TrafficEvent};
 use crate::base::{IdSet, Name, Span};
@@ -38,18 +38,18 @@ impl Traffic {
             self.count_requests_until_now(&groups, ctx);
             groups.retain(|id| self.interrupt_connections_to_pod(*id, pod, interruption, ctx));
         }
-        if interruption == Some(Interruption::Cut) {
+        if interruption == Some(Interruption::ResetConnections) {
             self.queues.remove(&pod);
         }
-        self.backends.pods[pod].life = stage;
-        if stage == ProcessStage::None && before.life != ProcessStage::None {
+        self.backends.pods[pod].stage = stage;
+        if stage == ProcessStage::None && before.stage != ProcessStage::None {
             self.backends.pods[pod].bump_generation();
         }
         if before.serving != serving {
             self.backends.set_serving(pod, serving);
             ctx.notify(Notice::Serves(pod, serving));
         }
-        if serving == Serving::Silent && before.life != ProcessStage::None {
+        if serving == Serving::Silent && before.stage != ProcessStage::None {
             self.leave_connections_half_open(pod);
         }
         for id in groups {
@@ -82,11 +82,11 @@ impl Traffic {
     fn groups_affected_by(&self, pod: PodId, hosts_clients: bool) -> Vec<GroupId> {
         let app = self.backends.workload_of(pod);
         let mut groups = Vec::new();
-        for id in self.asking[app].iter().filter(|id| self.groups[**id].is_affected_by_pod(pod)) {
+        for id in self.groups_by_target_app[app].iter().filter(|id| self.groups[**id].is_affected_by_pod(pod)) {
             groups.push(*id);
         }
-        if hosts_clients && !self.seated[app].is_empty() {
-            groups.extend(&self.seated[app]);
+        if hosts_clients && !self.groups_by_client_app[app].is_empty() {
+            groups.extend(&self.groups_by_client_app[app]);
             groups.sort_unstable();
             groups.dedup();
         }
@@ -96,7 +96,7 @@ impl Traffic {
     /// Orphans the connections to an unreachable pod whose process has died, since clients cannot be notified.
     fn leave_connections_half_open(&mut self, pod: PodId) {
         let app = self.backends.workload_of(pod);
-        for id in &self.asking[app] {
+        for id in &self.groups_by_target_app[app] {
             let group = &mut self.groups[*id];
             if group.app == app {
                 group.clients.iter_mut().for_each(|client| client.pool.close_connections_to(pod, &self.backends));
@@ -112,7 +112,7 @@ impl Traffic {
         let serving = if process.serving == Serving::Silent { Serving::Refusing } else { process.serving };
         self.transition_pod_process(pod, ProcessStage::Starting, serving, None, ctx);
         let sort = self.backends.serving_profile(pod);
-        if !sort.deaf && !self.deaf.contains(&sort.app) {
+        if !sort.never_listens && !self.apps_failing_to_listen.contains(&sort.app) {
             self.schedule_listen(pod, name, number, ctx);
         }
     }
@@ -128,13 +128,13 @@ impl Traffic {
     /// Starts or ends a fault in which the workload's new processes do not listen. When it ends, stuck processes start
     /// up.
     pub fn set_deaf(&mut self, app: AppId, deaf: bool, ctx: &mut Ctx<'_>) {
-        self.deaf.retain(|other| *other != app);
+        self.apps_failing_to_listen.retain(|other| *other != app);
         if deaf {
-            return self.deaf.push(app);
+            return self.apps_failing_to_listen.push(app);
         }
         for pod in ctx.store.pods_of(app).to_vec() {
             let Some(process) = self.backends.pods.get(pod).copied() else { continue };
-            if process.life == ProcessStage::Starting && !self.backends.serving_profile(pod).deaf {
+            if process.stage == ProcessStage::Starting && !self.backends.serving_profile(pod).never_listens {
                 self.schedule_listen(pod, ctx.store.pods().name(pod), process.generation(), ctx);
             }
         }
@@ -143,16 +143,16 @@ impl Traffic {
     pub(super) fn start_listening(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let warm_up = ctx.spec.apps[self.backends.workload_of(pod)].warm_up;
         let process = &mut self.backends.pods[pod];
-        if process.life != ProcessStage::Starting {
+        if process.stage != ProcessStage::Starting {
             return;
         }
         process.set_speed(match process.node() {
-            _ if !warm_up.is_zero() => ServingSpeed::Warming,
-            Some(node) if self.slow.contains(&node) => ServingSpeed::Slow,
-            Some(_) | None => ServingSpeed::Warm,
+            _ if !warm_up.is_zero() => ServingSpeed::WarmingUp,
+            Some(node) if self.cpu_starved_nodes.contains(&node) => ServingSpeed::CpuStarved,
+            Some(_) | None => ServingSpeed::Full,
         });
         let (number, is_warm) = (process.generation(), process.is_at_full_speed());
-        self.backends.paced |= !is_warm;
+        self.backends.has_had_slow_pod |= !is_warm;
         if !warm_up.is_zero() {
             ctx.after(warm_up, Event::Traffic(TrafficEvent::WarmedUp { pod, process: number }));
         }
@@ -164,25 +164,25 @@ impl Traffic {
         let groups = self.groups_affected_by(pod, false);
         self.count_requests_until_now(&groups, ctx);
         let process = &mut self.backends.pods[pod];
-        let slow = process.node().is_some_and(|node| self.slow.contains(&node));
-        process.set_speed(if slow { ServingSpeed::Slow } else { ServingSpeed::Warm });
+        let slow = process.node().is_some_and(|node| self.cpu_starved_nodes.contains(&node));
+        process.set_speed(if slow { ServingSpeed::CpuStarved } else { ServingSpeed::Full });
     }
 
     /// Marks a node as CPU-starved, or clears the mark. Its pods then take twice as long per request, as during
     /// warm-up.
     pub fn set_slow(&mut self, node: NodeId, slow: bool, ctx: &mut Ctx<'_>) {
-        self.slow.retain(|other| *other != node);
+        self.cpu_starved_nodes.retain(|other| *other != node);
         if slow {
-            self.slow.push(node);
-            self.backends.paced = true;
+            self.cpu_starved_nodes.push(node);
+            self.backends.has_had_slow_pod = true;
         }
         for pod in ctx.store.pods_on(node).to_vec() {
             self.backends.track_pod(pod, ctx);
             let groups = self.groups_affected_by(pod, false);
             self.count_requests_until_now(&groups, ctx);
             let process = &mut self.backends.pods[pod];
-            if process.speed() != ServingSpeed::Warming {
-                process.set_speed(if slow { ServingSpeed::Slow } else { ServingSpeed::Warm });
+            if process.speed() != ServingSpeed::WarmingUp {
+                process.set_speed(if slow { ServingSpeed::CpuStarved } else { ServingSpeed::Full });
             }
         }
     }
@@ -191,7 +191,7 @@ impl Traffic {
     pub(super) fn deliver_sigterm(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.backends.track_pod(pod, ctx);
         let process = self.backends.pods[pod];
-        if process.life == ProcessStage::None {
+        if process.stage == ProcessStage::None {
             return;
         }
         let mut draw = ctx.draw(Purpose::AppExit, ctx.store.pods().name(pod), u64::from(process.generation()));
@@ -202,28 +202,28 @@ impl Traffic {
 
     pub(super) fn handle_sigterm(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let process = self.backends.pods[pod];
-        let listens = match process.life {
+        let listens = match process.stage {
             ProcessStage::Starting => false,
             ProcessStage::Running => true,
-            ProcessStage::None | ProcessStage::Announcing | ProcessStage::Closing => return,
+            ProcessStage::None | ProcessStage::Draining | ProcessStage::Closing => return,
         };
         match ctx.spec.apps[self.backends.workload_of(pod)].on_sigterm {
             OnSigterm::Ignore if listens => {
                 self.transition_pod_process(pod, ProcessStage::Running, Serving::Leaving, None, ctx)
             }
             OnSigterm::Ignore => {}
-            OnSigterm::Exit => self.exit_process(pod, Some(Interruption::Cut), ctx),
+            OnSigterm::Exit => self.exit_process(pod, Some(Interruption::ResetConnections), ctx),
             OnSigterm::CloseIdle | OnSigterm::Drain if !listens => self.exit_process(pod, None, ctx),
-            OnSigterm::CloseIdle => self.close_listener(pod, Interruption::Close, ctx),
+            OnSigterm::CloseIdle => self.close_listener(pod, Interruption::CloseListener, ctx),
             OnSigterm::Drain => {
                 let is_last_used = |group: &ClientGroup| ctx.spec.groups[group.id].connections == Connections::LastUsed;
                 let last_used = self.sample_drain_time(pod, is_last_used, ctx).min(MRU_POOL_DRAIN_WAIT);
                 let wait = self.sample_drain_time(pod, |group| !is_last_used(group), ctx).max(last_used);
                 self.transition_pod_process(
                     pod,
-                    ProcessStage::Announcing,
+                    ProcessStage::Draining,
                     Serving::Leaving,
-                    Some(Interruption::Announce),
+                    Some(Interruption::AnnounceClose),
                     ctx,
                 );
                 ctx.after(wait, Event::Traffic(TrafficEvent::Closes { pod, process: process.generation() }));
@@ -237,7 +237,9 @@ impl Traffic {
         let (process, sort) = (self.backends.pods[pod], self.backends.serving_profile(pod));
         let app = &ctx.spec.apps[sort.app];
         let (fronts, wait_behind) = self.proxied_groups_and_drain_time(pod, ctx);
-        let of_app = || self.asking[sort.app].iter().map(|id| &self.groups[*id]).filter(|it| !fronts.contains(&it.id));
+        let of_app = || {
+            self.groups_by_target_app[sort.app].iter().map(|id| &self.groups[*id]).filter(|it| !fronts.contains(&it.id))
+        };
         let rate = of_app().map(|group| group.request_rate_to(pod)).sum::<f64>();
         let streams = of_app().map(|group| group.streams_to(pod)).sum::<u64>();
         let timeout = of_app().map(|group| ctx.spec.groups[group.id].timeout).max().unwrap_or(Span::ZERO);
@@ -245,8 +247,8 @@ impl Traffic {
         if rate > 0.0 {
             let mut draw = ctx.draw(Purpose::InFlight, ctx.store.pods().name(pod), u64::from(process.generation()));
             let time = ServiceTimes::new(app, process.is_at_full_speed(), timeout)
-                .for_contention(self.backends.works)
-                .slowed_by(sort.slower);
+                .for_contention(self.backends.cpus_contended)
+                .slowed_by(sort.slowdown_factor);
             wait = wait.max(time.time_to_last_response(rate, draw.unit()));
         }
         self.transition_pod_process(pod, ProcessStage::Closing, Serving::Closing, Some(interruption), ctx);
@@ -259,8 +261,8 @@ impl Traffic {
     /// request completes.
     fn proxied_groups_and_drain_time(&self, pod: PodId, ctx: &Ctx<'_>) -> (Vec<GroupId>, Span) {
         let (process, app) = (self.backends.pods[pod], self.backends.workload_of(pod));
-        let passes = |id: &&GroupId| self.groups[**id].tier.is_some() && self.groups[**id].app == app;
-        let passing: Vec<GroupId> = self.asking[app].iter().filter(passes).copied().collect();
+        let passes = |id: &&GroupId| self.groups[**id].proxy_tier.is_some() && self.groups[**id].app == app;
+        let passing: Vec<GroupId> = self.groups_by_target_app[app].iter().filter(passes).copied().collect();
         let last = passing.iter().map(|id| {
             let group = &self.groups[*id];
             let mut draw = ctx.draw(
@@ -268,9 +270,9 @@ impl Traffic {
                 ctx.store.pods().name(pod).with(group.name),
                 u64::from(process.generation()),
             );
-            let time = group
-                .first_serving_pod()
-                .map(|pod| group.end_to_end_times(pod, &self.backends, ctx).for_contention(self.backends.works));
+            let time = group.first_serving_pod().map(|pod| {
+                group.end_to_end_times(pod, &self.backends, ctx).for_contention(self.backends.cpus_contended)
+            });
             time.map_or(Span::ZERO, |time| time.time_to_last_response(group.request_rate_to(pod), draw.unit()))
         });
         let last = last.max().unwrap_or(Span::ZERO);
@@ -280,7 +282,7 @@ impl Traffic {
     /// Exits the process, or checks again later if a pod with a concurrency limit is still processing requests.
     pub(super) fn exit_when_idle(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let process = self.backends.pods[pod];
-        if self.queues.get(&pod).is_some_and(|desk| desk.busy > 0) {
+        if self.queues.get(&pod).is_some_and(|desk| desk.busy_workers > 0) {
             let wait = ctx.spec.apps[self.backends.workload_of(pod)].latency.median().max(Span::millis(1));
             return ctx.after(wait, Event::Traffic(TrafficEvent::Exits { pod, process: process.generation() }));
         }
@@ -297,21 +299,21 @@ impl Traffic {
     pub(super) fn kill_process(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.backends.track_pod(pod, ctx);
         let process = self.backends.pods[pod];
-        if process.life == ProcessStage::None {
+        if process.stage == ProcessStage::None {
             return;
         }
         let serving = if process.serving == Serving::Silent { Serving::Silent } else { Serving::Refusing };
-        self.transition_pod_process(pod, ProcessStage::None, serving, Some(Interruption::Cut), ctx);
+        self.transition_pod_process(pod, ProcessStage::None, serving, Some(Interruption::ResetConnections), ctx);
     }
 
     pub(super) fn set_sandbox_exists(&mut self, pod: PodId, exists: bool, ctx: &mut Ctx<'_>) {
         self.backends.track_pod(pod, ctx);
         let process = self.backends.pods[pod];
         match (exists, process.serving) {
-            (true, Serving::Silent) => self.transition_pod_process(pod, process.life, Serving::Refusing, None, ctx),
+            (true, Serving::Silent) => self.transition_pod_process(pod, process.stage, Serving::Refusing, None, ctx),
             (true, Serving::Refusing | Serving::Open | Serving::Leaving | Serving::Closing) => {}
             (false, _) => {
-                let interruption = (process.life != ProcessStage::None).then_some(Interruption::Vanish);
+                let interruption = (process.stage != ProcessStage::None).then_some(Interruption::BlackHole);
                 self.transition_pod_process(pod, ProcessStage::None, Serving::Silent, interruption, ctx);
             }
         }
@@ -335,10 +337,16 @@ impl Traffic {
                 let is_called = hosted.contains(group.app) || hosted.contains(group.backend_workload());
                 for pod in pods.iter().copied().filter(|_| is_called) {
                     if group.uses_workload(self.backends.workload_of(pod)) && group.is_affected_by_pod(pod) {
-                        group.interrupt_pod_requests(pod, Interruption::Vanish, &self.backends, ledger, ctx);
+                        group.interrupt_pod_requests(pod, Interruption::BlackHole, &self.backends, ledger, ctx);
                     }
                 }
-                group.interrupt_target_requests(Target::Node(node), Interruption::Vanish, &self.backends, ledger, ctx);
+                group.interrupt_target_requests(
+                    Target::Node(node),
+                    Interruption::BlackHole,
+                    &self.backends,
+                    ledger,
+                    ctx,
+                );
                 if now.powered {
                     group.fail_requests_from_node(node, &self.backends, ledger, ctx);
                 }
@@ -350,9 +358,9 @@ impl Traffic {
             .collect();
         self.backends.set_host_state(node, now);
         if before.powered && !now.powered {
-            self.views.forget_node(node);
+            self.routing_tables.forget_node(node);
             for pod in pods {
-                self.backends.pods[pod].life = ProcessStage::None;
+                self.backends.pods[pod].stage = ProcessStage::None;
                 self.backends.pods[pod].bump_generation();
                 self.backends.set_serving(pod, Serving::Silent);
                 self.queues.remove(&pod);
@@ -369,7 +377,7 @@ impl Traffic {
     /// shutdown. This is the maximum of one exponential wait per connection, computed from a single random sample.
     /// `includes_group` selects the client groups.
     fn sample_drain_time(&self, pod: PodId, includes_group: impl Fn(&ClientGroup) -> bool, ctx: &Ctx<'_>) -> Span {
-        let groups = self.asking[self.backends.workload_of(pod)]
+        let groups = self.groups_by_target_app[self.backends.workload_of(pod)]
             .iter()
             .map(|id| &self.groups[*id])
             .filter(|it| includes_group(it));
@@ -386,8 +394,8 @@ impl Traffic {
                 |(count, rate): &(u64, f64)| *count as f64 * libm::log(-libm::expm1(-rate * after.as_secs_f64()));
             held.iter().map(told).sum::<f64>() >= log_uniform
         };
-        // The result lies between the values for the highest and the lowest per-connection rate, which are usually
-        // equal.
+        // The drain time lies between the times for the highest and the lowest per-connection request rate, which are
+        // usually equal.
         let connections: u64 = held.iter().map(|(count, _)| count).sum();
         let requests = -libm::log(-libm::expm1(log_uniform / connections as f64));
         let bounds = held.iter().map(|(_, rate)| ((requests / rate * 1e9) as u64).min(MAX_DRAIN_WAIT.as_nanos() - 1));

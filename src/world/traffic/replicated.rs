@@ -2,28 +2,29 @@
 
 use super::Traffic;
 use super::backends::{Backends, ConnectResponse};
+use super::connect_outcomes::{ConnectOutcomes, ConnectionPath};
 use super::groups::ClientGroup;
-use super::picks::{ConnectOutcomes, ConnectionPath};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::spec::Place;
-use crate::world::tables::access::AppAvailability;
+use crate::world::tables::app_availability::AppAvailability;
 
 impl Traffic {
-    /// Changes how a workload of a replicated application treats requests.
+    /// Updates whether a replicated workload is available to its clients, and which members they connect to directly.
     pub(crate) fn set_client_access(&mut self, app: AppId, mut access: AppAvailability, ctx: &mut Ctx<'_>) {
-        let known = self.backends.access.get(&app);
-        if let Some(known) = known.filter(|_| access.direct.is_empty()) {
-            // While no member is up, clients keep retrying those that they know. `is_unavailable` decides the outcome.
-            access.direct.clone_from(&known.direct);
+        let known = self.backends.availability.get(&app);
+        if let Some(known) = known.filter(|_| access.failover_pods.is_empty()) {
+            // While no member is up, clients keep retrying the members that they last knew. `is_unavailable` decides
+            // whether those requests fail.
+            access.failover_pods.clone_from(&known.failover_pods);
         }
-        if known == Some(&access) || self.asking[app].is_empty() {
+        if known == Some(&access) || self.groups_by_target_app[app].is_empty() {
             return;
         }
-        let groups = self.asking[app].clone();
+        let groups = self.groups_by_target_app[app].clone();
         self.count_requests_until_now(&groups, ctx);
-        self.backends.flawed = true;
-        self.backends.access.insert(app, access);
+        self.backends.may_return_errors = true;
+        self.backends.availability.insert(app, access);
         self.recompute_outcomes(&groups, ctx);
     }
 }
@@ -32,28 +33,28 @@ impl Backends {
     /// The fraction of requests that the pod answers with an error.
     pub(super) fn error_fraction(&self, pod: PodId) -> f64 {
         let profile = self.serving_profile(pod);
-        if self.access.get(&profile.app).is_some_and(|access| access.pod_rejects_requests(pod)) {
+        if self.availability.get(&profile.app).is_some_and(|access| access.pod_rejects_requests(pod)) {
             1.0
         } else {
-            profile.errors
+            profile.error_fraction
         }
     }
 
     /// The members of a workload among which clients fail over by themselves. `None` if they use its Service.
     #[inline]
     pub(super) fn client_failover_members(&self, app: AppId) -> Option<&[PodId]> {
-        self.access.get(&app).map(|access| access.direct.as_slice()).filter(|pods| !pods.is_empty())
+        self.availability.get(&app).map(|access| access.failover_pods.as_slice()).filter(|pods| !pods.is_empty())
     }
 }
 
 impl ConnectOutcomes {
     /// Adds the outcomes for a client on `node` that retries until one of `members` answers.
     pub(super) fn add_direct_members(&mut self, node: NodeId, members: &[PodId], backends: &Backends) {
-        let serves = |pod: &PodId| backends.connect_response(Some(node), *pod) == ConnectResponse::Serves;
+        let serves = |pod: &PodId| backends.connect_response(Some(node), *pod) == ConnectResponse::Accept;
         let serving: Vec<PodId> = members.iter().copied().filter(serves).collect();
         let pods = if serving.is_empty() { members } else { &serving };
         let share = 1.0 / pods.len() as f64;
-        self.good.extend(pods.iter().map(|pod| (ConnectionPath { via: Some(node), pod: *pod }, share)));
+        self.successes.extend(pods.iter().map(|pod| (ConnectionPath { via: Some(node), pod: *pod }, share)));
     }
 }
 

@@ -7,32 +7,32 @@ use crate::world::spec::AppSpec;
 /// Tail probability at which unbounded service time distributions are truncated.
 const TRUNCATION_PROBABILITY: f64 = 1e-12;
 /// The z-score of the 99th percentile of a normal distribution.
-const Z99: f64 = 2.326_347_874_040_841;
+const P99_Z_SCORE: f64 = 2.326_347_874_040_841;
 /// The z-score with a tail probability of 1e-12.
-const Z_TRUNCATION: f64 = 7.034_484_090_4;
+const TAIL_TRUNCATION_Z_SCORE: f64 = 7.034_484_090_4;
 
 /// A workload's service time distribution, truncated at the client's timeout.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ServiceTime {
     dist: Dist,
     /// Service time multiplier: 1 normally or 2 during warm-up, times the slowdown of a faulty pod template.
-    factor: u64,
+    slowdown_factor: u64,
     timeout: Span,
     /// Fixed delay before service starts, such as a front tier's latency.
-    head: Span,
+    initial_delay: Span,
 }
 
 impl ServiceTime {
     pub(super) fn new(dist: Dist, warm: bool, timeout: Span) -> ServiceTime {
-        ServiceTime { dist, factor: if warm { 1 } else { 2 }, timeout, head: Span::ZERO }
+        ServiceTime { dist, slowdown_factor: if warm { 1 } else { 2 }, timeout, initial_delay: Span::ZERO }
     }
-    /// Returns the distribution for a pod that is slower by a factor of `times`.
-    pub(super) fn slowed_by(self, times: u32) -> ServiceTime {
-        ServiceTime { factor: self.factor * u64::from(times.max(1)), ..self }
+    /// Returns the distribution for a pod that is slower by a factor of `slowdown`.
+    pub(super) fn slowed_by(self, slowdown: u32) -> ServiceTime {
+        ServiceTime { slowdown_factor: self.slowdown_factor * u64::from(slowdown.max(1)), ..self }
     }
     /// Returns the distribution with an added fixed delay, such as a front tier's latency.
     pub(super) fn with_added_delay(self, delay: Span) -> ServiceTime {
-        ServiceTime { head: self.head + delay, ..self }
+        ServiceTime { initial_delay: self.initial_delay + delay, ..self }
     }
     /// Returns the distribution with the client's timeout reduced by `waited`.
     pub(super) fn after_waiting(self, waited: Span) -> ServiceTime {
@@ -40,12 +40,12 @@ impl ServiceTime {
     }
     /// Returns the longest time that a request can be in flight.
     pub(super) fn max_time_in_flight(self) -> Span {
-        let longest = longest_modeled_duration(self.dist).as_nanos().saturating_mul(self.factor);
-        longest.saturating_add(self.head.as_nanos()).min(self.timeout.as_nanos()).into_span()
+        let longest = longest_modeled_duration(self.dist).as_nanos().saturating_mul(self.slowdown_factor);
+        longest.saturating_add(self.initial_delay.as_nanos()).min(self.timeout.as_nanos()).into_span()
     }
     /// Returns the median time in flight, which is used to compute time at risk.
     pub(super) fn median(self) -> Span {
-        (self.dist.median() * self.factor + self.head).min(self.timeout)
+        (self.dist.median() * self.slowdown_factor + self.initial_delay).min(self.timeout)
     }
     /// Returns the fraction of requests that exceed the client's timeout and are abandoned.
     pub(super) fn timeout_fraction(self) -> f64 {
@@ -61,17 +61,23 @@ impl ServiceTime {
     }
     /// Returns the fraction of requests that take longer than `duration`, ignoring the timeout.
     fn fraction_longer_than(self, duration: Span) -> f64 {
-        if duration < self.head {
+        if duration < self.initial_delay {
             1.0
         } else {
-            survival(self.dist, (duration - self.head).as_secs_f64() / self.factor as f64)
+            probability_longer_than(
+                self.dist,
+                (duration - self.initial_delay).as_secs_f64() / self.slowdown_factor as f64,
+            )
         }
     }
     /// Returns E(S - x)+ for service time S: the integral of P(S > u) for `u` from `threshold` to infinity, in seconds.
     fn expected_secs_beyond(self, threshold: Span) -> f64 {
-        let scale = self.factor as f64;
-        let head = if threshold < self.head { (self.head - threshold).as_secs_f64() } else { 0.0 };
-        head + expected_secs_beyond(self.dist, (threshold.max(self.head) - self.head).as_secs_f64() / scale) * scale
+        let scale = self.slowdown_factor as f64;
+        let head = if threshold < self.initial_delay { (self.initial_delay - threshold).as_secs_f64() } else { 0.0 };
+        head + expected_secs_beyond(
+            self.dist,
+            (threshold.max(self.initial_delay) - self.initial_delay).as_secs_f64() / scale,
+        ) * scale
     }
     /// Integrates the probability that a request is still in flight over ages `from` to `to`, in seconds. Only requests
     /// that finish within the timeout are considered.
@@ -165,7 +171,7 @@ pub(super) fn longest_modeled_duration(dist: Dist) -> Span {
         }
         Dist::LogNormal { median, p99 } => {
             let sigma = lognormal_sigma(median, p99);
-            span_from_secs(median.as_secs_f64() * libm::exp(sigma * Z_TRUNCATION))
+            span_from_secs(median.as_secs_f64() * libm::exp(sigma * TAIL_TRUNCATION_Z_SCORE))
         }
         Dist::Weibull { scale, shape_milli } => span_from_secs(
             scale.as_secs_f64() * libm::pow(-libm::log(TRUNCATION_PROBABILITY), 1.0 / weibull_shape(shape_milli)),
@@ -178,92 +184,101 @@ fn span_from_secs(seconds: f64) -> Span {
 }
 
 fn lognormal_sigma(median: Span, p99: Span) -> f64 {
-    if median.is_zero() { 0.0 } else { (libm::log(p99.as_secs_f64() / median.as_secs_f64()) / Z99).max(0.0) }
+    if median.is_zero() { 0.0 } else { (libm::log(p99.as_secs_f64() / median.as_secs_f64()) / P99_Z_SCORE).max(0.0) }
 }
 
 fn normal_cdf(z: f64) -> f64 {
     0.5 * libm::erfc(-z / std::f64::consts::SQRT_2)
 }
 
-/// Returns the probability that the service time exceeds `x` seconds.
-fn survival(dist: Dist, x: f64) -> f64 {
+/// Returns the probability that the service time exceeds `threshold_secs` seconds.
+fn probability_longer_than(dist: Dist, threshold_secs: f64) -> f64 {
     match dist {
-        Dist::Fixed(span) => f64::from(u8::from(span.as_secs_f64() > x)),
+        Dist::Fixed(span) => f64::from(u8::from(span.as_secs_f64() > threshold_secs)),
         Dist::Uniform { low, high } => {
             let (low, high) = (low.as_secs_f64(), high.as_secs_f64());
-            if x < low {
+            if threshold_secs < low {
                 1.0
-            } else if x >= high {
+            } else if threshold_secs >= high {
                 0.0
             } else {
-                (high - x) / (high - low)
+                (high - threshold_secs) / (high - low)
             }
         }
         Dist::Exponential { base, mean } => {
             let (base, mean) = (base.as_secs_f64(), mean.as_secs_f64());
-            if x < base || mean <= 0.0 { f64::from(u8::from(x < base)) } else { libm::exp(-(x - base) / mean) }
+            if threshold_secs < base || mean <= 0.0 {
+                f64::from(u8::from(threshold_secs < base))
+            } else {
+                libm::exp(-(threshold_secs - base) / mean)
+            }
         }
         Dist::LogNormal { median, p99 } => {
             let sigma = lognormal_sigma(median, p99);
-            if sigma <= 0.0 || x <= 0.0 {
-                return f64::from(u8::from(median.as_secs_f64() > x));
+            if sigma <= 0.0 || threshold_secs <= 0.0 {
+                return f64::from(u8::from(median.as_secs_f64() > threshold_secs));
             }
-            normal_cdf((libm::log(median.as_secs_f64()) - libm::log(x)) / sigma)
+            normal_cdf((libm::log(median.as_secs_f64()) - libm::log(threshold_secs)) / sigma)
         }
         Dist::Weibull { scale, shape_milli } => {
-            if x <= 0.0 || scale.is_zero() {
+            if threshold_secs <= 0.0 || scale.is_zero() {
                 return f64::from(u8::from(!scale.is_zero()));
             }
-            libm::exp(-libm::pow(x / scale.as_secs_f64(), weibull_shape(shape_milli)))
+            libm::exp(-libm::pow(threshold_secs / scale.as_secs_f64(), weibull_shape(shape_milli)))
         }
     }
 }
 
-/// Returns E(S - x)+ for service time S: the integral of P(S > u) from `x` to infinity, in seconds.
-fn expected_secs_beyond(dist: Dist, x: f64) -> f64 {
+/// Returns E(S - x)+ for service time S: the integral of P(S > u) from `threshold_secs` to infinity, in seconds.
+fn expected_secs_beyond(dist: Dist, threshold_secs: f64) -> f64 {
     match dist {
-        Dist::Fixed(span) => (span.as_secs_f64() - x).max(0.0),
+        Dist::Fixed(span) => (span.as_secs_f64() - threshold_secs).max(0.0),
         Dist::Uniform { low, high } => {
             let (low, high) = (low.as_secs_f64(), high.as_secs_f64());
-            if x <= low || high <= low {
-                ((low + high) / 2.0 - x).max(0.0)
-            } else if x >= high {
+            if threshold_secs <= low || high <= low {
+                ((low + high) / 2.0 - threshold_secs).max(0.0)
+            } else if threshold_secs >= high {
                 0.0
             } else {
-                (high - x) * (high - x) / (2.0 * (high - low))
+                (high - threshold_secs) * (high - threshold_secs) / (2.0 * (high - low))
             }
         }
         Dist::Exponential { base, mean } => {
             let (base, mean) = (base.as_secs_f64(), mean.as_secs_f64());
-            if x < base || mean <= 0.0 { (base + mean - x).max(0.0) } else { mean * libm::exp(-(x - base) / mean) }
+            if threshold_secs < base || mean <= 0.0 {
+                (base + mean - threshold_secs).max(0.0)
+            } else {
+                mean * libm::exp(-(threshold_secs - base) / mean)
+            }
         }
         Dist::LogNormal { median, p99 } => {
             let (sigma, middle) = (lognormal_sigma(median, p99), median.as_secs_f64());
             if sigma <= 0.0 {
-                return (middle - x).max(0.0);
+                return (middle - threshold_secs).max(0.0);
             }
             let mean = middle * libm::exp(sigma * sigma / 2.0);
-            if x <= 0.0 {
-                return mean - x;
+            if threshold_secs <= 0.0 {
+                return mean - threshold_secs;
             }
-            let z = (libm::log(middle) - libm::log(x)) / sigma;
-            (mean * normal_cdf(z + sigma) - x * normal_cdf(z)).max(0.0)
+            let z = (libm::log(middle) - libm::log(threshold_secs)) / sigma;
+            (mean * normal_cdf(z + sigma) - threshold_secs * normal_cdf(z)).max(0.0)
         }
-        Dist::Weibull { .. } => secs_beyond_by_simpson(dist, x),
+        Dist::Weibull { .. } => integrate_tail_by_simpson(dist, threshold_secs),
     }
 }
 
-/// Integrates `survival` from `x` to the longest service time with Simpson's rule. The grid is quadratic, because the
+/// Integrates `survival` from `threshold_secs` to the longest service time with Simpson's rule. The grid is quadratic, because the
 /// distribution is steepest at the start.
-fn secs_beyond_by_simpson(dist: Dist, x: f64) -> f64 {
+fn integrate_tail_by_simpson(dist: Dist, threshold_secs: f64) -> f64 {
     const SIMPSON_STEPS: u32 = 400;
-    let length = longest_modeled_duration(dist).as_secs_f64() - x;
+    let length = longest_modeled_duration(dist).as_secs_f64() - threshold_secs;
     if length <= 0.0 {
         return 0.0;
     }
     let at = |step: f64| {
         let share = step / f64::from(SIMPSON_STEPS);
-        survival(dist, x + length * share * share) * 2.0 * share * length / f64::from(SIMPSON_STEPS)
+        probability_longer_than(dist, threshold_secs + length * share * share) * 2.0 * share * length
+            / f64::from(SIMPSON_STEPS)
     };
     (0..SIMPSON_STEPS).map(f64::from).map(|i| (at(i) + 4.0 * at(i + 0.5) + at(i + 1.0)) / 6.0).sum()
 }
@@ -276,7 +291,7 @@ fn weibull_shape(thousandths: u32) -> f64 {
 mod tests {
     use super::*;
 
-    const DISTRIBUTIONS: [Dist; 5] = [
+    const SAMPLE_LATENCY_DISTRIBUTIONS: [Dist; 5] = [
         Dist::Fixed(Span::millis(5)),
         Dist::Uniform { low: Span::millis(2), high: Span::millis(9) },
         Dist::Exponential { base: Span::millis(1), mean: Span::millis(4) },
@@ -286,10 +301,10 @@ mod tests {
 
     #[test]
     fn expected_time_beyond_a_threshold_is_the_integral_of_the_survival_function() {
-        for law in DISTRIBUTIONS {
+        for law in SAMPLE_LATENCY_DISTRIBUTIONS {
             let (step, mut sum) = (1e-5, 0.0);
             for i in 0..5_000 {
-                sum += survival(law, 1e-3 + (f64::from(i) + 0.5) * step) * step;
+                sum += probability_longer_than(law, 1e-3 + (f64::from(i) + 0.5) * step) * step;
             }
             let exact = expected_secs_beyond(law, 1e-3) - expected_secs_beyond(law, 1e-3 + 5_000.0 * step);
             assert!((sum - exact).abs() < 2e-6, "{law:?}: {sum} for {exact}");
@@ -308,14 +323,14 @@ mod tests {
 
     #[test]
     fn a_warming_pod_takes_twice_as_long() {
-        let time = ServiceTime::new(DISTRIBUTIONS[0], false, Span::secs(1));
+        let time = ServiceTime::new(SAMPLE_LATENCY_DISTRIBUTIONS[0], false, Span::secs(1));
         assert_eq!((time.max_time_in_flight(), time.median()), (Span::millis(10), Span::millis(10)));
         assert!((time.mean_secs_in_flight_between(Span::ZERO, Span::secs(1)) - 0.01).abs() < 1e-12);
     }
 
     #[test]
     fn the_last_response_comes_later_with_more_requests_in_flight() {
-        let time = ServiceTime::new(DISTRIBUTIONS[2], true, Span::secs(1));
+        let time = ServiceTime::new(SAMPLE_LATENCY_DISTRIBUTIONS[2], true, Span::secs(1));
         let at = |rate| time.time_to_last_response(rate, 0.5);
         assert_eq!(at(0.0), Span::ZERO);
         assert!(at(1_000.0) < at(100_000.0) && at(100_000.0) < time.max_time_in_flight());

@@ -23,22 +23,22 @@ pub(super) enum NodeForwarding {
     /// The connection fails on the node itself.
     Fails(Loss),
     /// The connection is forwarded to one of these pods, each with its probability.
-    To(Vec<(PodId, f64)>),
+    ToPods(Vec<(PodId, f64)>),
 }
 
 /// The node targets that forward connections in one way.
 #[derive(Clone, Debug)]
 pub(super) struct ForwardingClass {
     pub(super) forwarding: NodeForwarding,
-    pub(super) members: u32,
+    pub(super) node_count: u32,
 }
 
 /// A class of equivalent load balancer targets, as it was when a client's outcome probabilities were computed.
 #[derive(Clone, Debug)]
-pub(super) struct ForwardingSnapshot {
+pub(super) struct ForwardingClassSnapshot {
     pub(super) id: ClassId,
-    pub(super) members: u32,
-    /// The range of successful connection paths (`ConnectOutcomes::good`) that go through this class of targets.
+    pub(super) node_count: u32,
+    /// The range of successful connection paths (`ConnectOutcomes::successes`) that go through this class of targets.
     pub(super) paths: Range<usize>,
 }
 
@@ -47,7 +47,7 @@ pub(super) struct ForwardingSnapshot {
 pub(super) enum EntryTarget {
     /// No node target: the client is inside the cluster, or the target is the pod itself.
     Direct,
-    /// One node, on keep-alive connections.
+    /// A single node target. Used for keep-alive connections, which stay on one node.
     Node(NodeId),
     /// All nodes in a class of equivalent load balancer targets, in equal parts.
     Class(ClassId),
@@ -58,14 +58,14 @@ struct NodeTargetState {
     /// The node's class of equivalent load balancer targets, or `None` while the node is not a target.
     class: Option<ClassId>,
     /// The last time that all requests through the node were interrupted.
-    interrupted: Time,
+    last_interrupted_at: Time,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct ForwardingChange {
+struct ForwardingClassChange {
     at: Time,
     node: NodeId,
-    from: Option<ClassId>,
+    previous_class: Option<ClassId>,
 }
 
 /// The traffic model's own copy of one load balancer's active targets.
@@ -75,9 +75,10 @@ pub(super) struct BalancerTargets {
     classes: IdVec<ClassId, ForwardingClass>,
     nodes: IdVec<NodeId, NodeTargetState>,
     /// Recent moves of nodes between classes of equivalent targets, oldest first.
-    moves: VecDeque<ForwardingChange>,
-    /// The longest time that a request through this load balancer stays in flight. Older moves are irrelevant.
-    reach: Span,
+    class_changes: VecDeque<ForwardingClassChange>,
+    /// The longest time that a request through this load balancer stays in flight. Changes to a node's forwarding that
+    /// are older than this affect no request.
+    max_time_in_flight: Span,
 }
 
 /// The classes of equivalent load balancer targets that one node was in while requests that may still be in flight were
@@ -86,14 +87,16 @@ pub(super) struct BalancerTargets {
 pub(super) struct ForwardingHistory {
     membership: NodeTargetState,
     /// The node's moves between classes of equivalent targets, newest first.
-    moves: Vec<ForwardingChange>,
+    class_changes: Vec<ForwardingClassChange>,
 }
 
 impl ForwardingHistory {
     /// Returns the node's class of equivalent targets at time `sent`, or `None` if it carries no request sent then.
     pub(super) fn class_at(&self, sent: Time) -> Option<ClassId> {
-        let next_move = self.moves.iter().take_while(|change| change.at > sent).last();
-        next_move.map_or(self.membership.class, |change| change.from).filter(|_| sent >= self.membership.interrupted)
+        let next_move = self.class_changes.iter().take_while(|change| change.at > sent).last();
+        next_move
+            .map_or(self.membership.class, |change| change.previous_class)
+            .filter(|_| sent >= self.membership.last_interrupted_at)
     }
 }
 
@@ -103,8 +106,8 @@ impl BalancerTargets {
             targets: Vec::new(),
             classes: IdVec::new(),
             nodes: IdVec::new(),
-            moves: VecDeque::new(),
-            reach: history_length,
+            class_changes: VecDeque::new(),
+            max_time_in_flight: history_length,
         }
     }
 
@@ -115,7 +118,7 @@ impl BalancerTargets {
 
     /// The active targets that are pods.
     pub(super) fn pod_targets(&self) -> impl Iterator<Item = PodId> + '_ {
-        let nodes: usize = self.classes.iter().map(|class| class.members as usize).sum();
+        let nodes: usize = self.classes.iter().map(|class| class.node_count as usize).sum();
         let pod = |target: &Target| match *target {
             Target::Pod(pod) => Some(pod),
             Target::Node(_) => None,
@@ -125,7 +128,7 @@ impl BalancerTargets {
 
     /// The non-empty classes of node targets that forward connections in the same way.
     pub(super) fn classes(&self) -> impl Iterator<Item = (ClassId, &ForwardingClass)> {
-        self.classes.entries().filter(|(_, class)| class.members > 0)
+        self.classes.entries().filter(|(_, class)| class.node_count > 0)
     }
 
     /// The node's class of equivalent targets, or `None` if it is not an active target.
@@ -148,8 +151,10 @@ impl BalancerTargets {
     pub(super) fn classify_node_target(&mut self, node: NodeId, forwarding: NodeForwarding, now: Time) {
         let known = self.classes().find(|(_, class)| class.forwarding == forwarding).map(|(id, _)| id);
         let id = known.unwrap_or_else(|| {
-            let (class, empty) =
-                (ForwardingClass { forwarding, members: 0 }, self.classes.entries().find(|(_, it)| it.members == 0));
+            let (class, empty) = (
+                ForwardingClass { forwarding, node_count: 0 },
+                self.classes.entries().find(|(_, it)| it.node_count == 0),
+            );
             match empty.map(|(id, _)| id) {
                 Some(id) => {
                     self.classes[id] = class;
@@ -166,24 +171,24 @@ impl BalancerTargets {
         if from == to {
             return;
         }
-        from.into_iter().for_each(|id| self.classes[id].members -= 1);
-        to.into_iter().for_each(|id| self.classes[id].members += 1);
-        while self.moves.front().is_some_and(|change| change.at + self.reach <= now) {
-            self.moves.pop_front();
+        from.into_iter().for_each(|id| self.classes[id].node_count -= 1);
+        to.into_iter().for_each(|id| self.classes[id].node_count += 1);
+        while self.class_changes.front().is_some_and(|change| change.at + self.max_time_in_flight <= now) {
+            self.class_changes.pop_front();
         }
-        self.moves.push_back(ForwardingChange { at: now, node, from });
+        self.class_changes.push_back(ForwardingClassChange { at: now, node, previous_class: from });
     }
 
     /// Records that no request sent through the node before `now` is in flight any more.
     pub(super) fn mark_requests_interrupted(&mut self, node: NodeId, now: Time) {
-        self.nodes.entry(node, NodeTargetState::default()).interrupted = now;
+        self.nodes.entry(node, NodeTargetState::default()).last_interrupted_at = now;
     }
 
     /// Returns the classes of equivalent targets that the node has recently been in.
     pub(super) fn class_history(&self, node: NodeId, now: Time) -> ForwardingHistory {
-        let recent = self.moves.iter().rev().take_while(|change| change.at + self.reach > now);
+        let recent = self.class_changes.iter().rev().take_while(|change| change.at + self.max_time_in_flight > now);
         let moves = recent.filter(|change| change.node == node).copied().collect();
-        ForwardingHistory { membership: self.nodes.get(node).copied().unwrap_or_default(), moves }
+        ForwardingHistory { membership: self.nodes.get(node).copied().unwrap_or_default(), class_changes: moves }
     }
 }
 
@@ -198,19 +203,19 @@ mod tests {
     #[test]
     fn a_nodes_forwarding_history_is_kept_until_its_requests_are_interrupted() {
         let (node, other) = (NodeId(0), NodeId(1));
-        let to_pod = || NodeForwarding::To(vec![(PodId(7), 1.0)]);
+        let to_pod = || NodeForwarding::ToPods(vec![(PodId(7), 1.0)]);
         let mut classes = BalancerTargets::new(Span::secs(1));
         classes.splice_targets(
-            &TargetListChange { removed: 0..0, added: 2 },
+            &TargetListChange { removed: 0..0, added_count: 2 },
             &[Target::Node(node), Target::Node(other)],
             at_ms(0),
         );
         classes.classify_node_target(node, to_pod(), at_ms(0));
         classes.classify_node_target(other, to_pod(), at_ms(0));
-        assert_eq!(classes.classes().map(|(_, class)| class.members).collect::<Vec<_>>(), [2]);
+        assert_eq!(classes.classes().map(|(_, class)| class.node_count).collect::<Vec<_>>(), [2]);
 
         classes.classify_node_target(node, NodeForwarding::Fails(Loss::NoEndpoint), at_ms(100));
-        classes.splice_targets(&TargetListChange { removed: 0..1, added: 0 }, &[Target::Node(other)], at_ms(200));
+        classes.splice_targets(&TargetListChange { removed: 0..1, added_count: 0 }, &[Target::Node(other)], at_ms(200));
         let history = classes.class_history(node, at_ms(300));
         assert_eq!(
             [99, 100, 200].map(|sent| history.class_at(at_ms(sent))),

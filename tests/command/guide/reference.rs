@@ -5,9 +5,9 @@ use std::fs;
 
 use serde_json::Value;
 
-pub(super) const FILE: &str = "docs/scenario-reference.md";
+pub(super) const REFERENCE_PAGE_PATH: &str = "docs/scenario-reference.md";
 
-const INTRODUCTION: &str = "\
+const REFERENCE_INTRO_MARKDOWN: &str = "\
 # Scenario reference
 
 This page is generated from `rollproof schema`; see [CONTRIBUTING.md](../CONTRIBUTING.md#generated-files).
@@ -19,13 +19,13 @@ the values that apply to your scenario, with their sources. `rollproof show NAME
 strategy, fault, actor or rollout tool.
 ";
 
-/// A setting's description in the schema has the form `MEANING ALLOWED_VALUES.[UNIT.]SOURCE`. These two prefixes
-/// introduce the unit and the source.
-const UNIT: &str = " Unit: ";
-const SOURCE: &str = " Default from: ";
+/// The text that introduces the unit in a setting's schema description, which has the form `MEANING
+/// ALLOWED_VALUES.[UNIT.]SOURCE`.
+const DESCRIPTION_UNIT_PREFIX: &str = " Unit: ";
+const DESCRIPTION_SOURCE_PREFIX: &str = " Default from: ";
 
 /// Descriptions, by key, for the structural keys that have none in the schema.
-const FALLBACKS: &[(&str, &str)] = &[
+const FALLBACK_KEY_DESCRIPTIONS: &[(&str, &str)] = &[
     ("actor", "Controllers that act during the upgrade, such as an autoscaler."),
     ("app", "Workload, identified by its name."),
     ("apps", "Names of the workloads whose pods are selected."),
@@ -54,8 +54,9 @@ const FALLBACKS: &[(&str, &str)] = &[
     ("webhook", "Admission webhooks."),
 ];
 
-/// The path of a table that the schema gives the defaults of `[objective]`, although they do not apply to it.
-const FAULT_OBJECTIVES: &str = "objective.faults.NAME";
+/// The path of the per-fault objectives table. The schema shows the defaults of `[objective]` for it, but they do not
+/// apply.
+const FAULT_OBJECTIVES_TABLE_PATH: &str = "objective.faults.NAME";
 
 /// One key of a table, as Markdown cells.
 #[derive(Clone, PartialEq)]
@@ -68,9 +69,10 @@ struct SettingRow {
 
 impl SettingRow {
     fn new(key: &str, schema: &Value, required: bool) -> SettingRow {
-        let (mut description, unit) = description(schema);
+        let (mut description, unit) = setting_meaning_and_unit(schema);
         if description.is_empty() {
-            description.extend(FALLBACKS.iter().find(|(known, _)| *known == key).map(|(_, text)| *text));
+            description
+                .extend(FALLBACK_KEY_DESCRIPTIONS.iter().find(|(known, _)| *known == key).map(|(_, text)| *text));
         }
         let kind = unit.map_or_else(|| type_name(schema), |unit| format!("{} ({unit})", type_name(schema)));
         let default = match &schema["default"] {
@@ -105,15 +107,16 @@ fn to_toml(value: &Value) -> String {
 }
 
 /// The meaning and the unit of a key, without the allowed values and the source.
-fn description(schema: &Value) -> (String, Option<&str>) {
+fn setting_meaning_and_unit(schema: &Value) -> (String, Option<&str>) {
     let text = schema["description"].as_str().unwrap_or_default();
-    let Some((text, _)) = text.split_once(SOURCE) else { return (text.to_owned(), None) };
-    let (text, unit) = text.split_once(UNIT).map_or((text, None), |(text, unit)| (text, unit.strip_suffix('.')));
+    let Some((text, _)) = text.split_once(DESCRIPTION_SOURCE_PREFIX) else { return (text.to_owned(), None) };
+    let (text, unit) =
+        text.split_once(DESCRIPTION_UNIT_PREFIX).map_or((text, None), |(text, unit)| (text, unit.strip_suffix('.')));
     (text.rsplit_once(". ").map_or_else(|| text.to_owned(), |(meaning, _)| format!("{meaning}.")), unit)
 }
 
-/// Names the type of a string by a distinctive part of its pattern.
-fn string_kind(pattern: &str) -> &'static str {
+/// Returns the type name, such as "duration", that the reference shows for a string with this schema regex.
+fn type_name_for_string_pattern(pattern: &str) -> &'static str {
     let kinds = [("outside|", "string"), ("master-", "string"), ("a-z0-9", "name"), ("^v?", "version")];
     let kinds = kinds.into_iter().chain([("%", "percentage"), ("µ", "duration")]);
     let found = kinds.into_iter().find(|(part, _)| pattern.contains(part));
@@ -132,7 +135,7 @@ fn type_name(schema: &Value) -> String {
         return "distribution".to_owned();
     }
     match schema["type"].as_str() {
-        Some("string") => string_kind(schema["pattern"].as_str().unwrap_or_default()).to_owned(),
+        Some("string") => type_name_for_string_pattern(schema["pattern"].as_str().unwrap_or_default()).to_owned(),
         Some("array") => format!("list of {}", type_name(&schema["items"])),
         Some("object") => "table".to_owned(),
         Some(other) => other.to_owned(),
@@ -141,7 +144,7 @@ fn type_name(schema: &Value) -> String {
     }
 }
 
-/// The table under a key, if there is one, and the suffix that its path gets.
+/// Returns the table nested in a key's schema, if any, with the suffix for its path: empty, `[]` or `.NAME`.
 fn nested_table(schema: &Value) -> Option<(&'static str, &Value)> {
     let is_table = |schema: &Value| schema.get("properties").is_some() || !table_alternatives(schema).is_empty();
     let candidates = [("", schema), ("[]", &schema["items"]), (".NAME", &schema["additionalProperties"])];
@@ -169,7 +172,7 @@ fn setting_rows(table: &Value) -> Vec<SettingRow> {
 struct ReferenceWriter<'a> {
     text: String,
     /// The properties of each table written so far, with its path.
-    written: Vec<(&'a Value, String)>,
+    written_tables: Vec<(&'a Value, String)>,
 }
 
 impl<'a> ReferenceWriter<'a> {
@@ -201,23 +204,23 @@ impl<'a> ReferenceWriter<'a> {
         for row in &mut own {
             let Some((suffix, schema)) = nested_table(&properties[&row.key]) else { continue };
             let path = format!("{path}.{}{suffix}", row.key).trim_start_matches('.').to_owned();
-            if path == FAULT_OBJECTIVES {
+            if path == FAULT_OBJECTIVES_TABLE_PATH {
                 row.kind = "[table](objectives.md#with-faults)".to_owned();
                 continue;
             }
             let keys = schema.get("properties").unwrap_or(schema);
-            let known = self.written.iter().find(|(other, _)| *other == keys).map(|(_, path)| path.clone());
+            let known = self.written_tables.iter().find(|(other, _)| *other == keys).map(|(_, path)| path.clone());
             let target = known.as_deref().unwrap_or(&path);
-            row.kind = row.kind.replace("table", &format!("[table](#{})", super::anchor(target)));
+            row.kind = row.kind.replace("table", &format!("[table](#{})", super::heading_anchor(target)));
             if known.is_none() {
-                self.written.push((keys, path.clone()));
+                self.written_tables.push((keys, path.clone()));
                 inner.push((path, schema));
             }
         }
         self.write_rows(&own);
         for (path, schema) in inner {
             self.text += &format!("\n## `{path}`\n");
-            self.write_paragraph(&description(schema).0);
+            self.write_paragraph(&setting_meaning_and_unit(schema).0);
             self.write_table(&path, schema);
         }
     }
@@ -241,7 +244,7 @@ impl<'a> ReferenceWriter<'a> {
                 Some(key) => format!("\n### `{path}.{key}` = {name}\n"),
                 None => format!("\n### `{path}`, {name}\n"),
             };
-            self.write_paragraph(&description(variant).0);
+            self.write_paragraph(&setting_meaning_and_unit(variant).0);
             let mut new = Vec::new();
             let mut repeated: BTreeMap<String, Vec<String>> = BTreeMap::new();
             for row in rows.into_iter().filter(|row| !common.contains(row) && Some(&row.key) != chosen.as_ref()) {
@@ -277,14 +280,20 @@ fn escape_html_outside_code(text: &str) -> String {
 fn the_scenario_reference_is_up_to_date() {
     let schema = rollproof::scenario::schema();
     let json = schema.to_string();
-    assert!(json.contains(UNIT) && json.contains(SOURCE), "the schema's descriptions changed; update UNIT and SOURCE");
+    assert!(
+        json.contains(DESCRIPTION_UNIT_PREFIX) && json.contains(DESCRIPTION_SOURCE_PREFIX),
+        "the schema's descriptions changed; update UNIT and SOURCE"
+    );
     let mut reference =
-        ReferenceWriter { text: format!("{INTRODUCTION}\n## Top level\n"), ..ReferenceWriter::default() };
+        ReferenceWriter { text: format!("{REFERENCE_INTRO_MARKDOWN}\n## Top level\n"), ..ReferenceWriter::default() };
     reference.write_table("", &schema);
-    let path = super::root().join(FILE);
+    let path = super::repository_root().join(REFERENCE_PAGE_PATH);
     if std::env::var_os("BLESS").is_some() {
         fs::write(&path, &reference.text).expect("the page is written");
     }
     let committed = fs::read_to_string(&path).unwrap_or_default().replace("\r\n", "\n");
-    assert!(committed == reference.text, "{FILE} is out of date; run this test with BLESS=1 to regenerate it");
+    assert!(
+        committed == reference.text,
+        "{REFERENCE_PAGE_PATH} is out of date; run this test with BLESS=1 to regenerate it"
+    );
 }

@@ -15,72 +15,76 @@ use rollproof::world::ids::MasterId;
 use super::batches::Batches;
 use super::harness::{ClusterHarness, StepResult};
 
-const MEMBERS: usize = 3;
+const ETCD_MEMBER_COUNT: usize = 3;
 /// Mean time to failure and to repair. A member is down a fifth of the time, so that both terms of the quorum formula
 /// matter.
 const MEAN_UPTIME: Span = Span::secs(400);
 const MEAN_DOWNTIME: Span = Span::secs(100);
-const DOWN_FRACTION: f64 = 0.2;
-const BATCHES: usize = 400;
+const MEMBER_DOWNTIME_FRACTION: f64 = 0.2;
+const STATISTICAL_BATCH_COUNT: usize = 400;
 
 /// Samples the alternating, exponentially distributed up and down periods of three etcd members.
 struct UpDownPeriods {
-    draws: Draws,
-    turns: [u64; MEMBERS],
+    random_source: Draws,
+    period_counts: [u64; ETCD_MEMBER_COUNT],
 }
 
 impl UpDownPeriods {
     fn new(seed: u64) -> UpDownPeriods {
-        UpDownPeriods { draws: Draws::new(seed, 1), turns: [0; MEMBERS] }
+        UpDownPeriods { random_source: Draws::new(seed, 1), period_counts: [0; ETCD_MEMBER_COUNT] }
     }
     /// Samples the length of a member's next period. Even-numbered periods are uptime.
     fn next_period(&mut self, member: usize) -> Span {
-        let turn = self.turns[member];
-        self.turns[member] += 1;
+        let turn = self.period_counts[member];
+        self.period_counts[member] += 1;
         let mean = if turn.is_multiple_of(2) { MEAN_UPTIME } else { MEAN_DOWNTIME };
-        let mut draw = self.draws.at(0, Name::new("member").part(member as u64), turn);
+        let mut draw = self.random_source.at(0, Name::new("member").part(member as u64), turn);
         Dist::Exponential { base: Span::ZERO, mean }.sample(&mut draw)
     }
     fn is_up(&self, member: usize) -> bool {
-        self.turns[member] % 2 == 1
+        self.period_counts[member] % 2 == 1
     }
 }
 
 /// The fractions of time with a member down and with quorum lost, accumulated in batches.
 struct DowntimeFractions {
-    batch: Span,
-    since: Time,
+    batch_length: Span,
+    recorded_until: Time,
     /// The index of the first statistical batch (for batch means) that the current simulation adds to.
-    first: usize,
-    down: Batches,
-    lost: Batches,
+    first_batch_index: usize,
+    member_down: Batches,
+    quorum_lost: Batches,
 }
 
 impl DowntimeFractions {
     fn new(batch: Span, batches: usize) -> DowntimeFractions {
         DowntimeFractions {
-            batch,
-            since: Time::ZERO,
-            first: 0,
-            down: Batches::new(batches),
-            lost: Batches::new(batches),
+            batch_length: batch,
+            recorded_until: Time::ZERO,
+            first_batch_index: 0,
+            member_down: Batches::new(batches),
+            quorum_lost: Batches::new(batches),
         }
     }
-    /// Records that `up` of the `living` members were up from the previous call until `now`.
-    fn add(&mut self, now: Time, up: usize, living: usize) {
-        while self.since < now {
-            let index = self.since.nanos() / self.batch.as_nanos();
-            let end = Time::from_nanos((index + 1) * self.batch.as_nanos()).min(now);
-            let secs = end.since(self.since).as_secs_f64();
-            let place = self.first + index as usize;
-            self.down.add(place, secs * (living - up) as f64, secs * living as f64);
-            self.lost.add(place, if up < 2 { secs } else { 0.0 }, secs);
-            self.since = end;
+    /// Records that `members_up` of the `member_count` members were up from the previous call until `now`.
+    fn record_until(&mut self, now: Time, members_up: usize, member_count: usize) {
+        while self.recorded_until < now {
+            let index = self.recorded_until.nanos() / self.batch_length.as_nanos();
+            let end = Time::from_nanos((index + 1) * self.batch_length.as_nanos()).min(now);
+            let secs = end.since(self.recorded_until).as_secs_f64();
+            let place = self.first_batch_index + index as usize;
+            self.member_down.add(place, secs * (member_count - members_up) as f64, secs * member_count as f64);
+            self.quorum_lost.add(place, if members_up < 2 { secs } else { 0.0 }, secs);
+            self.recorded_until = end;
         }
     }
     fn assert_matches_theory(&self, label: &str, expected_quorum_loss: f64, interval_width: f64) {
-        self.down.assert_contains(&format!("{label}: a member is down"), DOWN_FRACTION, interval_width);
-        self.lost.assert_contains(&format!("{label}: the quorum is lost"), expected_quorum_loss, interval_width);
+        self.member_down.assert_contains(
+            &format!("{label}: a member is down"),
+            MEMBER_DOWNTIME_FRACTION,
+            interval_width,
+        );
+        self.quorum_lost.assert_contains(&format!("{label}: the quorum is lost"), expected_quorum_loss, interval_width);
     }
 }
 
@@ -91,16 +95,18 @@ fn expected_time_for_failures(failures: u64, running_members: usize) -> Span {
 
 fn downtime_of_bare_event_queue(running_members: usize, failures: u64) -> DowntimeFractions {
     let (mut lives, mut queue) = (UpDownPeriods::new(1), Queue::new());
-    let mut shares =
-        DowntimeFractions::new(expected_time_for_failures(failures, running_members) / BATCHES as u64, BATCHES);
+    let mut shares = DowntimeFractions::new(
+        expected_time_for_failures(failures, running_members) / STATISTICAL_BATCH_COUNT as u64,
+        STATISTICAL_BATCH_COUNT,
+    );
     for member in 0..running_members {
         queue.push(Time::ZERO + lives.next_period(member), member);
     }
-    let end = Time::ZERO + shares.batch * BATCHES as u64;
+    let end = Time::ZERO + shares.batch_length * STATISTICAL_BATCH_COUNT as u64;
     while let Some(popped) = queue.pop().filter(|popped| popped.at < end) {
         // Count before toggling: the member that changes now was in its old state until this instant.
         let up = (0..running_members).filter(|member| lives.is_up(*member)).count();
-        shares.add(popped.at, up, running_members);
+        shares.record_until(popped.at, up, running_members);
         queue.push(popped.at + lives.next_period(popped.event), popped.event);
     }
     shares
@@ -117,7 +123,7 @@ fn downtime_of_etcd_model(running_members: usize, failures: u64) -> DowntimeFrac
     // Batch 0 stays empty, because confidence intervals ignore it.
     let mut shares = DowntimeFractions::new(batch, worlds + 1);
     for world in 1..=worlds {
-        shares.first = world;
+        shares.first_batch_index = world;
         add_downtime_of_one_cluster(running_members, world as u64, &mut shares);
     }
     shares
@@ -126,15 +132,15 @@ fn downtime_of_etcd_model(running_members: usize, failures: u64) -> DowntimeFrac
 /// Simulates one cluster. Only the first `running_members` members run; the others are stopped at the start and stay
 /// down.
 fn add_downtime_of_one_cluster(running_members: usize, seed: u64, downtime: &mut DowntimeFractions) {
-    let warm = Time::ZERO + downtime.batch / 10;
-    let end = warm + downtime.batch;
+    let warm = Time::ZERO + downtime.batch_length / 10;
+    let end = warm + downtime.batch_length;
     // Time is divided into statistical batches from the end of the warm-up.
     let counted = |now: Time| Time::ZERO + now.since(warm);
-    downtime.since = Time::ZERO;
-    let mut course = ClusterHarness::new(MEMBERS as u32, "", |_| (), seed);
+    downtime.recorded_until = Time::ZERO;
+    let mut course = ClusterHarness::new(ETCD_MEMBER_COUNT as u32, "", |_| (), seed);
     let mut lives = UpDownPeriods::new(seed);
     let member = |index: usize| (MasterId(index as u32), MasterProcess::Etcd);
-    for index in running_members..MEMBERS {
+    for index in running_members..ETCD_MEMBER_COUNT {
         let (master, process) = member(index);
         course.world.disturb(Disturbance::StopProcess { master, process, signal: Signal::Kill });
     }
@@ -156,17 +162,18 @@ fn add_downtime_of_one_cluster(running_members: usize, seed: u64, downtime: &mut
         };
         for fact in facts {
             if let Fact::QuorumIs { up: now_up, voters } = fact {
-                assert_eq!(voters as usize, MEMBERS);
-                downtime.add(counted(course.world.now()), up, running_members);
+                assert_eq!(voters as usize, ETCD_MEMBER_COUNT);
+                downtime.record_until(counted(course.world.now()), up, running_members);
                 up = now_up as usize;
             }
         }
     }
-    downtime.add(counted(end), up, running_members);
+    downtime.record_until(counted(end), up, running_members);
 }
 
-const P_QUORUM_LOST: f64 = 3.0 * DOWN_FRACTION * DOWN_FRACTION - 2.0 * DOWN_FRACTION * DOWN_FRACTION * DOWN_FRACTION;
-const P_QUORUM_LOST_IN_UPGRADE: f64 = 1.0 - (1.0 - DOWN_FRACTION) * (1.0 - DOWN_FRACTION);
+const P_QUORUM_LOST: f64 = 3.0 * MEMBER_DOWNTIME_FRACTION * MEMBER_DOWNTIME_FRACTION
+    - 2.0 * MEMBER_DOWNTIME_FRACTION * MEMBER_DOWNTIME_FRACTION * MEMBER_DOWNTIME_FRACTION;
+const P_QUORUM_LOST_IN_UPGRADE: f64 = 1.0 - (1.0 - MEMBER_DOWNTIME_FRACTION) * (1.0 - MEMBER_DOWNTIME_FRACTION);
 
 #[test]
 fn three_members_lose_their_quorum_as_often_as_theory_says() {

@@ -9,18 +9,18 @@ pub const CONFIDENCE: f64 = 0.9999;
 /// The numerator and denominator of a ratio, summed over batches of equal length.
 #[derive(Clone, Debug)]
 pub struct Batches {
-    sums: Vec<(f64, f64)>,
+    numerators_and_denominators: Vec<(f64, f64)>,
 }
 
 impl Batches {
     pub fn new(count: usize) -> Batches {
-        Batches { sums: vec![(0.0, 0.0); count] }
+        Batches { numerators_and_denominators: vec![(0.0, 0.0); count] }
     }
 
     /// Adds `of` to the numerator and `among` to the denominator of batch `index`. An index beyond the last batch is
     /// ignored.
     pub fn add(&mut self, index: usize, of: f64, among: f64) {
-        if let Some(sums) = self.sums.get_mut(index) {
+        if let Some(sums) = self.numerators_and_denominators.get_mut(index) {
             sums.0 += of;
             sums.1 += among;
         }
@@ -29,7 +29,7 @@ impl Batches {
     /// The confidence interval of the ratio, from the variance of the batches' residuals. The first batch is discarded
     /// as warm-up.
     pub fn interval(&self) -> Interval {
-        let batches = &self.sums[1..];
+        let batches = &self.numerators_and_denominators[1..];
         let count = batches.len() as f64;
         let of: f64 = batches.iter().map(|sums| sums.0).sum();
         let among: f64 = batches.iter().map(|sums| sums.1).sum();
@@ -54,7 +54,8 @@ impl Batches {
 fn confidence_interval_has_its_nominal_coverage() {
     use rollproof::base::Name;
     use rollproof::engine::Draws;
-    // At 99.99%, one of 300 intervals misses in only 3% of cases. Intervals a tenth as wide should mostly miss.
+    // With 99.99% intervals, the chance that any of 300 misses the true value is only 3%. Intervals a tenth as wide
+    // should mostly miss.
     let draws = Draws::new(5, 1);
     let (mut missed, mut missed_by_a_tenth) = (0, 0);
     for sample in 0..300 {

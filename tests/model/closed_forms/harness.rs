@@ -14,11 +14,11 @@ pub struct ClusterHarness {
     pub world: World,
 }
 
-/// The result of processing one event.
+/// What one step of the test cluster's event loop produced.
 pub enum StepResult {
-    /// The trace events that it produced.
+    /// The trace events that the simulation step produced.
     Facts(Vec<Fact>),
-    /// A timer that the test scheduled, by number.
+    /// A timer that the test scheduled has fired. Holds the timer's number.
     Alarm(usize),
 }
 

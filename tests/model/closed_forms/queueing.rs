@@ -14,30 +14,30 @@ use rollproof::world::ids::{AppId, GroupId};
 use super::batches::Batches;
 use super::harness::ClusterHarness;
 
-const BATCHES: usize = 250;
+const STATISTICAL_BATCH_COUNT: usize = 250;
 /// Requests per second. This is an offered load of 1.4 on two workers, or 70% utilization.
-const ARRIVAL_RATE: u64 = 70;
+const ARRIVALS_PER_SEC: u64 = 70;
 const MEAN_SERVICE_TIME: Span = Span::millis(20);
-const WORKERS: u32 = 2;
+const SERVER_THREAD_COUNT: u32 = 2;
 
 /// The probabilities that 0, 1, ..., c - 1 workers are busy, each divided by p0, and the offered load.
 fn erlang_terms_and_offered_load() -> (Vec<f64>, f64) {
-    let load = ARRIVAL_RATE as f64 * MEAN_SERVICE_TIME.as_secs_f64();
+    let load = ARRIVALS_PER_SEC as f64 * MEAN_SERVICE_TIME.as_secs_f64();
     let mut terms = vec![1.0];
-    (1..WORKERS).for_each(|busy| terms.push(terms[busy as usize - 1] * load / f64::from(busy)));
+    (1..SERVER_THREAD_COUNT).for_each(|busy| terms.push(terms[busy as usize - 1] * load / f64::from(busy)));
     (terms, load)
 }
 
 /// The probability that a request finds all workers busy if such requests are rejected.
 fn erlang_b() -> f64 {
     let (terms, load) = erlang_terms_and_offered_load();
-    let full = terms[terms.len() - 1] * load / f64::from(WORKERS);
+    let full = terms[terms.len() - 1] * load / f64::from(SERVER_THREAD_COUNT);
     full / (terms.iter().sum::<f64>() + full)
 }
 
 /// The probability that a request finds all workers busy if such requests wait.
 fn erlang_c() -> f64 {
-    let used = erlang_terms_and_offered_load().1 / f64::from(WORKERS);
+    let used = erlang_terms_and_offered_load().1 / f64::from(SERVER_THREAD_COUNT);
     erlang_b() / (1.0 - used * (1.0 - erlang_b()))
 }
 
@@ -45,8 +45,8 @@ fn erlang_c() -> f64 {
 fn timeout_probabilities(timeout: Span) -> (f64, f64) {
     let (terms, _) = erlang_terms_and_offered_load();
     let (arrivals, service, timeout) =
-        (ARRIVAL_RATE as f64, 1.0 / MEAN_SERVICE_TIME.as_secs_f64(), timeout.as_secs_f64());
-    let all = f64::from(WORKERS) * service;
+        (ARRIVALS_PER_SEC as f64, 1.0 / MEAN_SERVICE_TIME.as_secs_f64(), timeout.as_secs_f64());
+    let all = f64::from(SERVER_THREAD_COUNT) * service;
     // Integrate over the queueing delay that an arriving request faces, relative to the probability p0 that all workers
     // are idle.
     let density = arrivals * terms[terms.len() - 1];
@@ -61,86 +61,90 @@ fn timeout_probabilities(timeout: Span) -> (f64, f64) {
 
 /// A minimal multi-server queue that uses only the engine's event queue and random sampling.
 struct QueueModel {
-    draws: Draws,
+    random_source: Draws,
     queue: Queue<QueueEvent>,
-    busy: u32,
+    busy_servers: u32,
     waiting: std::collections::VecDeque<(u64, Time)>,
 }
 
 #[derive(Clone, Copy)]
 enum QueueEvent {
-    Arrives(u64),
-    Leaves,
+    Arrival(u64),
+    Departure,
 }
 
 impl QueueModel {
-    fn sample_exponential(&self, what: &str, mean: Span, number: u64) -> Span {
+    fn sample_exponential(&self, stream_name: &str, mean: Span, request_number: u64) -> Span {
         let dist = Dist::Exponential { base: Span::ZERO, mean };
-        dist.sample(&mut self.draws.at(0, Name::new(what), number))
+        dist.sample(&mut self.random_source.at(0, Name::new(stream_name), request_number))
     }
-    fn serve(&mut self, number: u64, now: Time) {
-        let lasting = self.sample_exponential("service", MEAN_SERVICE_TIME, number);
-        self.queue.push(now + lasting, QueueEvent::Leaves);
+    fn start_serving(&mut self, request_number: u64, now: Time) {
+        let lasting = self.sample_exponential("service", MEAN_SERVICE_TIME, request_number);
+        self.queue.push(now + lasting, QueueEvent::Departure);
     }
     /// Simulates `requests` arrivals, which queue if `queues_when_busy` and are otherwise rejected when all workers are
     /// busy. Calls `on_request` with each request's number, whether all workers were busy, and its wait.
     fn run(seed: u64, requests: u64, queues_when_busy: bool, mut on_request: impl FnMut(u64, bool, Span)) {
-        let mut desk =
-            QueueModel { draws: Draws::new(seed, 1), queue: Queue::new(), busy: 0, waiting: Default::default() };
-        desk.queue.push(Time::ZERO, QueueEvent::Arrives(0));
-        let between = Span::nanos(1_000_000_000 / ARRIVAL_RATE);
+        let mut desk = QueueModel {
+            random_source: Draws::new(seed, 1),
+            queue: Queue::new(),
+            busy_servers: 0,
+            waiting: Default::default(),
+        };
+        desk.queue.push(Time::ZERO, QueueEvent::Arrival(0));
+        let between = Span::nanos(1_000_000_000 / ARRIVALS_PER_SEC);
         while let Some(popped) = desk.queue.pop() {
             match popped.event {
-                QueueEvent::Arrives(number) => {
+                QueueEvent::Arrival(number) => {
                     if number + 1 < requests {
                         let wait = desk.sample_exponential("arrival", between, number);
-                        desk.queue.push(popped.at + wait, QueueEvent::Arrives(number + 1));
+                        desk.queue.push(popped.at + wait, QueueEvent::Arrival(number + 1));
                     }
-                    if desk.busy < WORKERS {
-                        desk.busy += 1;
+                    if desk.busy_servers < SERVER_THREAD_COUNT {
+                        desk.busy_servers += 1;
                         on_request(number, false, Span::ZERO);
-                        desk.serve(number, popped.at);
+                        desk.start_serving(number, popped.at);
                     } else if queues_when_busy {
                         desk.waiting.push_back((number, popped.at));
                     } else {
                         on_request(number, true, Span::ZERO);
                     }
                 }
-                QueueEvent::Leaves => match desk.waiting.pop_front() {
+                QueueEvent::Departure => match desk.waiting.pop_front() {
                     Some((number, since)) => {
                         on_request(number, true, popped.at.since(since));
-                        desk.serve(number, popped.at);
+                        desk.start_serving(number, popped.at);
                     }
-                    None => desk.busy -= 1,
+                    None => desk.busy_servers -= 1,
                 },
             }
         }
     }
 }
 
-const REQUESTS: u64 = 1_000_000;
+const SIMULATED_REQUEST_COUNT: u64 = 1_000_000;
 
 fn batch_index_of_request(number: u64) -> usize {
-    (number * BATCHES as u64 / REQUESTS) as usize
+    (number * STATISTICAL_BATCH_COUNT as u64 / SIMULATED_REQUEST_COUNT) as usize
 }
 
 #[test]
 fn waiting_probability_and_time_match_erlang_c() {
-    let [mut waiting, mut long] = [Batches::new(BATCHES), Batches::new(BATCHES)];
+    let [mut waiting, mut long] = [Batches::new(STATISTICAL_BATCH_COUNT), Batches::new(STATISTICAL_BATCH_COUNT)];
     let long_wait = Span::millis(30);
-    QueueModel::run(3, REQUESTS, true, |number, waited, wait| {
+    QueueModel::run(3, SIMULATED_REQUEST_COUNT, true, |number, waited, wait| {
         waiting.add(batch_index_of_request(number), f64::from(u8::from(waited)), 1.0);
         long.add(batch_index_of_request(number), f64::from(u8::from(wait > long_wait)), 1.0);
     });
     waiting.assert_contains("engine, a request waits", erlang_c(), 0.05);
-    let spare = f64::from(WORKERS) / MEAN_SERVICE_TIME.as_secs_f64() - ARRIVAL_RATE as f64;
+    let spare = f64::from(SERVER_THREAD_COUNT) / MEAN_SERVICE_TIME.as_secs_f64() - ARRIVALS_PER_SEC as f64;
     long.assert_contains("engine, it waits over 30 ms", erlang_c() * libm::exp(-spare * long_wait.as_secs_f64()), 0.1);
 }
 
 #[test]
 fn rejection_probability_matches_erlang_b() {
-    let mut refused = Batches::new(BATCHES);
-    QueueModel::run(4, REQUESTS, false, |number, busy, _| {
+    let mut refused = Batches::new(STATISTICAL_BATCH_COUNT);
+    QueueModel::run(4, SIMULATED_REQUEST_COUNT, false, |number, busy, _| {
         refused.add(batch_index_of_request(number), f64::from(u8::from(busy)), 1.0);
     });
     refused.assert_contains("engine, a request is lost", erlang_b(), 0.03);
@@ -151,25 +155,26 @@ fn rejection_probability_matches_erlang_b() {
 fn overload_and_timeout_fractions(timeout: Span, seed: u64) -> [Batches; 2] {
     let app = format!(
         r#"
-        concurrency = {WORKERS}
+        concurrency = {SERVER_THREAD_COUNT}
         latency = {{ exponential = {{ base = "0s", mean = "20ms" }} }}
         [app.web.traffic.new]
         from = "pool:clients"
         connections = "new"
         mode = "per-request"
-        rps = {ARRIVAL_RATE}
+        rps = {ARRIVALS_PER_SEC}
         "#
     );
     let patience = |spec: &mut rollproof::world::spec::Spec| {
         spec.groups[GroupId(0)].timeout = timeout;
-        spec.groups[GroupId(0)].rate = Rate::per_sec(ARRIVAL_RATE);
-        assert_eq!(spec.apps[AppId(0)].concurrency, Some(WORKERS));
+        spec.groups[GroupId(0)].rate = Rate::per_sec(ARRIVALS_PER_SEC);
+        assert_eq!(spec.apps[AppId(0)].concurrency, Some(SERVER_THREAD_COUNT));
     };
     let mut course = ClusterHarness::new(1, &app, patience, seed);
-    let batch = Span::nanos(1_000_000_000 * REQUESTS / ARRIVAL_RATE / BATCHES as u64);
-    let mut shares = [Batches::new(BATCHES), Batches::new(BATCHES)];
+    let batch =
+        Span::nanos(1_000_000_000 * SIMULATED_REQUEST_COUNT / ARRIVALS_PER_SEC / STATISTICAL_BATCH_COUNT as u64);
+    let mut shares = [Batches::new(STATISTICAL_BATCH_COUNT), Batches::new(STATISTICAL_BATCH_COUNT)];
     let mut before = (0, 0, 0);
-    for index in 0..BATCHES {
+    for index in 0..STATISTICAL_BATCH_COUNT {
         let end = Time::ZERO + batch * (index as u64 + 1);
         while course.next(end).is_some() {}
         let ledger = &course.world.traffic().ledgers()[GroupId(0)];
@@ -180,7 +185,7 @@ fn overload_and_timeout_fractions(timeout: Span, seed: u64) -> [Batches; 2] {
         shares[1].add(index, (now.2 - before.2) as f64, sent);
         before = now;
     }
-    assert!(before.0 > REQUESTS * 99 / 100, "{} requests", before.0);
+    assert!(before.0 > SIMULATED_REQUEST_COUNT * 99 / 100, "{} requests", before.0);
     shares
 }
 

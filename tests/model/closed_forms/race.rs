@@ -10,16 +10,16 @@ use rollproof::engine::{Dist, Draws, Queue};
 
 use super::batches::Batches;
 
-const TRIALS: u64 = 1_000_000;
+const TRIAL_COUNT: u64 = 1_000_000;
 const MEAN_CLOSE_DELAY: Span = Span::millis(500);
 const MEAN_REMOVAL_DELAY: Span = Span::millis(1_500);
 const MEAN_ARRIVAL_GAP: Span = Span::millis(700);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum RaceEvent {
-    Closes,
-    Removed,
-    Arrives(u64),
+    ListenerClosed,
+    EndpointRemoved,
+    RequestArrived(u64),
 }
 
 /// How many requests are refused in one trial.
@@ -29,18 +29,20 @@ fn count_refused(draws: &Draws, trial: u64) -> u64 {
         dist.sample(&mut draws.at(0, Name::new(what).part(number), trial))
     };
     let mut queue = Queue::new();
-    queue.push(Time::ZERO + lasting("close", MEAN_CLOSE_DELAY, 0), RaceEvent::Closes);
-    queue.push(Time::ZERO + lasting("removal", MEAN_REMOVAL_DELAY, 0), RaceEvent::Removed);
-    queue.push(Time::ZERO + lasting("arrival", MEAN_ARRIVAL_GAP, 0), RaceEvent::Arrives(0));
+    queue.push(Time::ZERO + lasting("close", MEAN_CLOSE_DELAY, 0), RaceEvent::ListenerClosed);
+    queue.push(Time::ZERO + lasting("removal", MEAN_REMOVAL_DELAY, 0), RaceEvent::EndpointRemoved);
+    queue.push(Time::ZERO + lasting("arrival", MEAN_ARRIVAL_GAP, 0), RaceEvent::RequestArrived(0));
     let (mut listens, mut refused) = (true, 0);
     while let Some(popped) = queue.pop() {
         match popped.event {
-            RaceEvent::Closes => listens = false,
-            RaceEvent::Removed => break,
-            RaceEvent::Arrives(number) => {
+            RaceEvent::ListenerClosed => listens = false,
+            RaceEvent::EndpointRemoved => break,
+            RaceEvent::RequestArrived(number) => {
                 refused += u64::from(!listens);
-                queue
-                    .push(popped.at + lasting("arrival", MEAN_ARRIVAL_GAP, number + 1), RaceEvent::Arrives(number + 1));
+                queue.push(
+                    popped.at + lasting("arrival", MEAN_ARRIVAL_GAP, number + 1),
+                    RaceEvent::RequestArrived(number + 1),
+                );
             }
         }
     }
@@ -52,9 +54,9 @@ fn requests_refused_before_endpoint_removal_match_theory() {
     let [c, r, l] = [MEAN_CLOSE_DELAY, MEAN_REMOVAL_DELAY, MEAN_ARRIVAL_GAP].map(|mean| 1.0 / mean.as_secs_f64());
     let draws = Draws::new(12, 1);
     let [mut count, mut any] = [Batches::new(400), Batches::new(400)];
-    for trial in 0..TRIALS {
+    for trial in 0..TRIAL_COUNT {
         let refused = count_refused(&draws, trial);
-        let batch = (trial * 400 / TRIALS) as usize;
+        let batch = (trial * 400 / TRIAL_COUNT) as usize;
         count.add(batch, refused as f64, 1.0);
         any.add(batch, f64::from(u8::from(refused > 0)), 1.0);
     }

@@ -14,7 +14,7 @@ use rollproof::strategy::{CATALOG, Target};
 use rollproof::world::fact::Fact;
 
 /// An upper bound on the events of these small scenarios in six simulated hours, excluding traffic.
-const EVENTS_MAX: u64 = 300_000;
+const MAX_EVENTS_WITHOUT_TRAFFIC: u64 = 300_000;
 
 /// An upper bound on the events of one request attempt in per-request mode.
 const EVENTS_PER_ATTEMPT_MAX: u64 = 8;
@@ -47,7 +47,7 @@ fn try_run(scenario: &Scenario, seed: u64) -> Option<Finished> {
 fn assert_consistent(scenario: &Scenario, outcome: &Outcome) {
     assert_conserved(outcome);
     assert!(
-        outcome.events < EVENTS_MAX + EVENTS_PER_ATTEMPT_MAX * outcome.requests.attempts,
+        outcome.events < MAX_EVENTS_WITHOUT_TRAFFIC + EVENTS_PER_ATTEMPT_MAX * outcome.requests.attempts,
         "{} events",
         outcome.events
     );
@@ -180,7 +180,8 @@ proptest! {
         assert_verdict_has_its_reasons(&outcome);
         assert_steps_well_formed(&outcome);
         assert_trace_is_ordered(&outcome, &trace);
-        // A custom plan may skip a node group, and some strategies upgrade nothing.
+        // Check node versions only for strategies that upgrade every node. A custom plan may skip a node group, and
+        // some strategies upgrade nothing.
         let upgrades = CATALOG.iter().any(|tool| tool.entry.name == outcome.strategy && tool.target == Target::Needed);
         if upgrades && outcome.upgrade.result == UpgradeResult::Completed {
             assert_upgraded(&scenario, &trace);

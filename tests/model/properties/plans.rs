@@ -9,66 +9,67 @@ use proptest::sample::select;
 /// `g0`.
 #[derive(Clone, Debug)]
 pub struct RandomScenario {
-    masters: u32,
+    control_plane_replicas: u32,
     /// The initial minor version, and whether the upgrade goes to the next minor version instead of a patch version.
     version: (u32, bool),
-    plane: Vec<&'static str>,
+    control_plane_settings: Vec<&'static str>,
     strategy: (&'static str, Vec<&'static str>),
     /// The node count, zone count and instance preset of each node pool.
     pools: Vec<(u32, u32, &'static str)>,
     apps: Vec<RandomWorkload>,
     faults: Vec<RandomFault>,
     /// The rule of a PodDisruptionBudget that selects all workloads.
-    shared_budget: Option<&'static str>,
-    queues: bool,
-    clients: bool,
+    shared_pdb: Option<&'static str>,
+    has_load_dependent_settings: bool,
+    has_clients: bool,
     /// Forces per-request mode for every client group.
-    singly: bool,
+    forces_per_request_mode: bool,
     /// Adds a concurrency limit that no pod ever reaches.
-    ample: bool,
-    added: bool,
-    never: bool,
+    has_unreached_limit: bool,
+    has_extra_client_group: bool,
+    has_unfired_fault: bool,
     /// The simulated time limit, in seconds.
-    horizon: u32,
+    horizon_s: u32,
 }
 
 #[derive(Clone, Debug)]
 struct RandomWorkload {
     replicas: u32,
-    manners: Vec<&'static str>,
-    budget: Option<&'static str>,
+    settings: Vec<&'static str>,
+    pdb_rule: Option<&'static str>,
     pool: Option<usize>,
-    balanced: bool,
-    groups: Vec<RandomClientGroup>,
+    has_load_balancer: bool,
+    client_groups: Vec<RandomClientGroup>,
 }
 
 impl RandomWorkload {
-    /// Whether many of the workload's requests are simulated individually, which makes an hour cost as much as a day
-    /// does otherwise.
+    /// Whether many of the workload's requests are simulated individually, which makes a run about 24 times as slow.
     fn is_slow_to_simulate(&self) -> bool {
-        let felt = self.manners.iter().any(|line| LOAD_DEPENDENT.iter().any(|manner| line.starts_with(manner)));
+        let felt =
+            self.settings.iter().any(|line| LOAD_DEPENDENT_SETTINGS.iter().any(|manner| line.starts_with(manner)));
         let singly = |group: &RandomClientGroup| felt || group.settings.iter().any(|line| line.starts_with("mode"));
         let seldom =
             |group: &RandomClientGroup| group.settings.iter().any(|line| ["rps = 0", "rps = 0.3"].contains(line));
-        self.groups.iter().any(|group| singly(group) && !seldom(group))
+        self.client_groups.iter().any(|group| singly(group) && !seldom(group))
     }
 }
 
 #[derive(Clone, Debug)]
 struct RandomClientGroup {
-    from: u8,
-    to_app: usize,
+    source_kind: u8,
+    source_index: usize,
     settings: Vec<&'static str>,
 }
 
 #[derive(Clone, Debug)]
 struct RandomFault {
     kind: &'static str,
-    victim: u32,
-    /// `Ok`: a time in seconds. `Err`: a node or group, and one of its upgrade phases.
-    at: Result<u32, (u8, &'static str)>,
-    offset: u32,
-    lasting: Option<&'static str>,
+    target_index: u32,
+    /// When the fault starts. `Ok`: a time in seconds. `Err`: a selector for a node or node group, and the upgrade
+    /// phase of it that triggers the fault.
+    time_or_phase: Result<u32, (u8, &'static str)>,
+    offset_secs: u32,
+    duration: Option<&'static str>,
 }
 
 /// Picks at most one TOML line from each list of alternatives.
@@ -78,15 +79,21 @@ fn any_lines_from(alternatives: &'static [&'static [&'static str]]) -> impl Stra
 }
 
 /// The load balancer presets for Services, across all clouds.
-const BALANCERS: [&str; 9] =
+const LOAD_BALANCER_PRESETS: [&str; 9] =
     ["elb-classic", "nlb", "nlb-ip", "alb", "alb-ip", "google", "google-local", "google-http", "azure"];
 
 /// The API load balancer settings that use a virtual IP, which one control-plane node holds.
-const VIRTUAL_IPS: [&str; 3] =
+const VIRTUAL_IP_BALANCER_SETTINGS: [&str; 3] =
     ["load_balancer = \"kube-vip\"", "load_balancer = \"keepalived\"", "load_balancer = \"talos-vip\""];
 
 const CONTROL_PLANE_SETTINGS: &[&[&str]] = &[
-    &["load_balancer = \"elb-classic\"", "load_balancer = \"nlb\"", VIRTUAL_IPS[0], VIRTUAL_IPS[1], VIRTUAL_IPS[2]],
+    &[
+        "load_balancer = \"elb-classic\"",
+        "load_balancer = \"nlb\"",
+        VIRTUAL_IP_BALANCER_SETTINGS[0],
+        VIRTUAL_IP_BALANCER_SETTINGS[1],
+        VIRTUAL_IP_BALANCER_SETTINGS[2],
+    ],
     &["machine = \"ec2\"", "machine = \"ec2-image\"", "machine = \"in-place\""],
     &["zones = 1", "zones = 2"],
     &["schedulable = true"],
@@ -143,7 +150,7 @@ const WORKLOAD_SETTINGS: &[&[&str]] = &[
 ];
 
 /// Workload settings that make requests affect each other or the time at which a pod exits.
-const LOAD_DEPENDENT: [&str; 3] = ["concurrency", "on_sigterm = \"close-idle\"", "on_sigterm = \"drain\""];
+const LOAD_DEPENDENT_SETTINGS: [&str; 3] = ["concurrency", "on_sigterm = \"close-idle\"", "on_sigterm = \"drain\""];
 
 const PDB_RULES: &[&str] = &[
     "{ max_unavailable = 1 }",
@@ -168,7 +175,7 @@ const CLIENT_SETTINGS: &[&[&str]] = &[
     &["steps = [{ at = \"2m\", rps = 0 }, { at = \"10m\", rps = 25 }]"],
 ];
 
-const FAULTS: &[&str] = &[
+const FAULT_KINDS: &[&str] = &[
     "node-power-off",
     "node-link-cut",
     "etcd-member-stop",
@@ -228,7 +235,7 @@ const CONTROL_PLANE_FAULTS: &[&str] = &[
     "load-balancer-flap",
     "clock-drift",
 ];
-const PHASES: &[&str] =
+const UPGRADE_PHASE_NAMES: &[&str] =
     &["premarked", "cordoned", "draining", "detaching", "transition", "booting", "joining", "gate", "soak"];
 
 /// The strategies that are built on the generic stage runner.
@@ -366,7 +373,7 @@ fn any_strategy_except_kops() -> impl Strategy<Value = (&'static str, Vec<&'stat
     ]
 }
 
-/// Generates a random scenario.
+/// Generates a random valid scenario for property tests.
 pub fn any_scenario() -> impl Strategy<Value = RandomScenario> {
     let version = (13_u32..=33, any::<bool>());
     let pools = prop::collection::vec((1_u32..=6, 1_u32..=3, select(&["ec2", "ec2-image", "in-place"][..])), 1..=3);
@@ -387,21 +394,21 @@ pub fn any_scenario() -> impl Strategy<Value = RandomScenario> {
     let shared = prop::option::weighted(0.3, select(&["max_unavailable = 1", "min_available = \"90%\""][..]));
     (1_u32..=5, version, any_lines_from(CONTROL_PLANE_SETTINGS), strategy, pools, apps, faults, shared).prop_map(
         |(masters, version, plane, strategy, pools, apps, faults, shared_budget)| RandomScenario {
-            horizon: if apps.iter().any(RandomWorkload::is_slow_to_simulate) { 2 * 3600 } else { 6 * 3600 },
-            masters,
+            horizon_s: if apps.iter().any(RandomWorkload::is_slow_to_simulate) { 2 * 3600 } else { 6 * 3600 },
+            control_plane_replicas: masters,
             version,
-            plane,
+            control_plane_settings: plane,
             strategy,
             pools,
             apps,
             faults,
-            shared_budget,
-            queues: true,
-            clients: true,
-            singly: false,
-            ample: false,
-            added: false,
-            never: false,
+            shared_pdb: shared_budget,
+            has_load_dependent_settings: true,
+            has_clients: true,
+            forces_per_request_mode: false,
+            has_unreached_limit: false,
+            has_extra_client_group: false,
+            has_unfired_fault: false,
         },
     )
 }
@@ -413,34 +420,35 @@ fn any_app() -> impl Strategy<Value = RandomWorkload> {
     (0_u32..=6, any_lines_from(WORKLOAD_SETTINGS), budget, pool, any::<bool>(), groups).prop_map(
         |(replicas, manners, budget, pool, balanced, groups)| RandomWorkload {
             replicas,
-            manners,
-            budget,
+            settings: manners,
+            pdb_rule: budget,
             pool,
-            balanced,
-            groups,
+            has_load_balancer: balanced,
+            client_groups: groups,
         },
     )
 }
 
 fn any_client_group() -> impl Strategy<Value = RandomClientGroup> {
     (0_u8..4, 0_usize..3, any_lines_from(CLIENT_SETTINGS)).prop_map(|(from, to_app, settings)| RandomClientGroup {
-        from,
-        to_app,
+        source_kind: from,
+        source_index: to_app,
         settings,
     })
 }
 
 fn any_fault() -> impl Strategy<Value = RandomFault> {
-    let at = prop_oneof![(0_u32..5000).prop_map(Ok), (any::<u8>(), select(PHASES)).prop_map(Err)];
+    let at = prop_oneof![(0_u32..5000).prop_map(Ok), (any::<u8>(), select(UPGRADE_PHASE_NAMES)).prop_map(Err)];
     let lasting = prop::option::of(select(&["10ms", "45s", "20m", "never"][..]));
-    (select(FAULTS), any::<u32>(), at, 0_u32..120, lasting)
-        .prop_map(|(kind, victim, at, offset, lasting)| RandomFault { kind, victim, at, offset, lasting })
+    (select(FAULT_KINDS), any::<u32>(), at, 0_u32..120, lasting).prop_map(|(kind, victim, at, offset, lasting)| {
+        RandomFault { kind, target_index: victim, time_or_phase: at, offset_secs: offset, duration: lasting }
+    })
 }
 
 impl RandomScenario {
     /// The same cluster without any traffic.
     pub fn without_clients(&self) -> RandomScenario {
-        RandomScenario { clients: false, ..self.clone() }
+        RandomScenario { has_clients: false, ..self.clone() }
     }
 
     /// The same scenario without any way for requests to affect the cluster: no concurrency limits, and no processes
@@ -448,15 +456,15 @@ impl RandomScenario {
     /// reconnect delays an API server's shutdown, and that can be a kube-proxy, which is simulated only for client
     /// traffic.
     pub fn without_feedback(&self) -> RandomScenario {
-        let mut plan = RandomScenario { queues: false, horizon: 6 * 3600, ..self.clone() };
-        plan.plane.retain(|line| !VIRTUAL_IPS.contains(line));
+        let mut plan = RandomScenario { has_load_dependent_settings: false, horizon_s: 6 * 3600, ..self.clone() };
+        plan.control_plane_settings.retain(|line| !VIRTUAL_IP_BALANCER_SETTINGS.contains(line));
         plan
     }
 
     /// The same scenario without the workload settings that start with one of `keys`.
     fn without_settings(&self, keys: &[&str]) -> RandomScenario {
         let mut plan = self.clone();
-        plan.apps.iter_mut().for_each(|app| app.manners.retain(|line| !keys.iter().any(|key| line.starts_with(key))));
+        plan.apps.iter_mut().for_each(|app| app.settings.retain(|line| !keys.iter().any(|key| line.starts_with(key))));
         plan
     }
 
@@ -468,44 +476,44 @@ impl RandomScenario {
     /// The same cluster for ten minutes, without an upgrade, faults or restarts.
     pub fn idle(&self) -> RandomScenario {
         let mut plan = self.without_feedback().with_default_latency().without_settings(&["restart_at"]);
-        (plan.strategy, plan.faults, plan.horizon) = (("none", Vec::new()), Vec::new(), 600);
+        (plan.strategy, plan.faults, plan.horizon_s) = (("none", Vec::new()), Vec::new(), 600);
         plan.apps.iter_mut().for_each(|app| app.replicas = app.replicas.max(1));
         plan
     }
 
     /// The same scenario with every client group in per-request mode.
     pub fn in_per_request_mode(&self) -> RandomScenario {
-        RandomScenario { singly: true, ..self.clone() }
+        RandomScenario { forces_per_request_mode: true, ..self.clone() }
     }
 
     /// The same scenario with a simulated time limit of one hour.
     pub fn with_one_hour_limit(&self) -> RandomScenario {
-        RandomScenario { horizon: 3600, ..self.clone() }
+        RandomScenario { horizon_s: 3600, ..self.clone() }
     }
 
     /// The same scenario with a concurrency limit that is never reached.
     pub fn with_unreached_limit(&self) -> RandomScenario {
-        RandomScenario { ample: true, ..self.clone() }
+        RandomScenario { has_unreached_limit: true, ..self.clone() }
     }
 
     /// The same scenario with an extra client group, `a0/added`, before all others.
     pub fn with_one_more_group(&self) -> RandomScenario {
-        RandomScenario { added: true, ..self.clone() }
+        RandomScenario { has_extra_client_group: true, ..self.clone() }
     }
 
     /// The same scenario with a fault that waits for an upgrade phase of a node that is never upgraded.
     pub fn with_unfired_fault(&self) -> RandomScenario {
-        RandomScenario { never: true, ..self.clone() }
+        RandomScenario { has_unfired_fault: true, ..self.clone() }
     }
 
     /// The simulated time limit, in seconds.
     pub fn horizon_s(&self) -> f64 {
-        f64::from(self.horizon)
+        f64::from(self.horizon_s)
     }
 
     /// The same scenario with three times the simulated time limit.
     pub fn with_a_longer_horizon(&self) -> RandomScenario {
-        RandomScenario { horizon: self.horizon * 3, ..self.clone() }
+        RandomScenario { horizon_s: self.horizon_s * 3, ..self.clone() }
     }
 
     /// Renders the scenario as TOML.
@@ -514,7 +522,12 @@ impl RandomScenario {
         let (to, patch) = if next { (minor + 1, 2) } else { (minor, 9) };
         let mut text =
             format!("schema = 1\n[cluster]\nversion = {{ from = \"1.{minor}.3\", to = \"1.{to}.{patch}\" }}\n");
-        let _ = writeln!(text, "[cluster.control_plane]\nreplicas = {}\n{}", self.masters, self.plane.join("\n"));
+        let _ = writeln!(
+            text,
+            "[cluster.control_plane]\nreplicas = {}\n{}",
+            self.control_plane_replicas,
+            self.control_plane_settings.join("\n")
+        );
         for (index, (count, zones, machine)) in self.pools.iter().enumerate() {
             let _ = writeln!(
                 text,
@@ -525,15 +538,15 @@ impl RandomScenario {
         for (index, app) in self.apps.iter().enumerate() {
             self.write_app(&mut text, index, app);
         }
-        if let Some(rule) = self.shared_budget {
+        if let Some(rule) = self.shared_pdb {
             let apps: Vec<String> = (0..self.apps.len()).map(|index| format!("\"a{index}\"")).collect();
             let _ = writeln!(text, "[[budget]]\nname = \"all\"\napps = [{}]\n{rule}", apps.join(", "));
         }
         let (strategy, settings) = &self.strategy;
         let _ = writeln!(text, "[strategy]\nname = \"{strategy}\"\n{}", settings.join("\n"));
-        let _ = writeln!(text, "[limits]\nhorizon = \"{}s\"", self.horizon);
+        let _ = writeln!(text, "[limits]\nhorizon = \"{}s\"", self.horizon_s);
         self.faults.iter().for_each(|fault| self.write_fault(&mut text, fault));
-        if self.never {
+        if self.has_unfired_fault {
             text.push_str("[[fault]]\nkind = \"node-power-off\"\ntarget = \"p0-1\"\nat = \"clients-1:transition\"\n");
         }
         text
@@ -541,81 +554,83 @@ impl RandomScenario {
 
     fn write_app(&self, text: &mut String, index: usize, app: &RandomWorkload) {
         let _ = writeln!(text, "[app.a{index}]\nreplicas = {}", app.replicas);
-        for line in
-            app.manners.iter().filter(|line| self.queues || !LOAD_DEPENDENT.iter().any(|felt| line.starts_with(felt)))
-        {
+        for line in app.settings.iter().filter(|line| {
+            self.has_load_dependent_settings || !LOAD_DEPENDENT_SETTINGS.iter().any(|felt| line.starts_with(felt))
+        }) {
             let _ = writeln!(text, "{line}");
         }
-        if self.ample {
+        if self.has_unreached_limit {
             text.push_str("concurrency = 1000000\n");
         }
-        if let Some(budget) = app.budget {
+        if let Some(budget) = app.pdb_rule {
             let _ = writeln!(text, "pdb = {budget}");
         }
         if let Some(pool) = app.pool {
             let _ = writeln!(text, "pool = \"p{}\"", pool % self.pools.len());
         }
-        if app.balanced {
-            let balancer = BALANCERS[(app.replicas as usize + index) % BALANCERS.len()];
+        if app.has_load_balancer {
+            let balancer = LOAD_BALANCER_PRESETS[(app.replicas as usize + index) % LOAD_BALANCER_PRESETS.len()];
             let _ = writeln!(text, "service = \"LoadBalancer\"\nload_balancer = \"{balancer}\"");
         }
-        if self.added && index == 0 {
+        if self.has_extra_client_group && index == 0 {
             text.push_str("[app.a0.traffic.added]\nfrom = \"pool:clients\"\nrps = 20\n");
         }
-        for (number, group) in app.groups.iter().enumerate().filter(|_| self.clients) {
-            let from = match group.from {
-                0 if app.balanced => "outside".to_owned(),
-                1 => format!("app:a{}", group.to_app % self.apps.len()),
-                2 => format!("pool:p{}", group.to_app % self.pools.len()),
+        for (number, group) in app.client_groups.iter().enumerate().filter(|_| self.has_clients) {
+            let from = match group.source_kind {
+                0 if app.has_load_balancer => "outside".to_owned(),
+                1 => format!("app:a{}", group.source_index % self.apps.len()),
+                2 => format!("pool:p{}", group.source_index % self.pools.len()),
                 _ => "pool:clients".to_owned(),
             };
             let _ = writeln!(text, "[app.a{index}.traffic.g{number}]\nfrom = \"{from}\"");
-            for line in group.settings.iter().filter(|line| !self.singly || !line.starts_with("mode")) {
+            for line in group.settings.iter().filter(|line| !self.forces_per_request_mode || !line.starts_with("mode"))
+            {
                 let _ = writeln!(text, "{line}");
             }
-            if self.singly {
+            if self.forces_per_request_mode {
                 text.push_str("mode = \"per-request\"\n");
             }
         }
     }
 
     fn write_fault(&self, text: &mut String, fault: &RandomFault) {
-        let pool = fault.victim as usize % self.pools.len();
-        let machine = format!("p{pool}-{}", fault.victim % self.pools[pool].0 + 1);
-        let master = match fault.victim % 4 {
+        let pool = fault.target_index as usize % self.pools.len();
+        let machine = format!("p{pool}-{}", fault.target_index % self.pools[pool].0 + 1);
+        let master = match fault.target_index % 4 {
             0 => "etcd-leader".to_owned(),
             1 => "kcm-leader".to_owned(),
-            _ => format!("master-{}", fault.victim % self.masters + 1),
+            _ => format!("master-{}", fault.target_index % self.control_plane_replicas + 1),
         };
         let target = match fault.kind {
             kind if FAULTS_WITHOUT_TARGET.contains(&kind) => None,
             "image-crash-loop" | "image-never-ready" | "image-missing" => {
-                Some(format!("a{}", fault.victim as usize % self.apps.len()))
+                Some(format!("a{}", fault.target_index as usize % self.apps.len()))
             }
             "pod-delete" | "pod-crash" | "sandbox-crash" | "memory-kill" => {
-                let app = fault.victim as usize % self.apps.len();
+                let app = fault.target_index as usize % self.apps.len();
                 // Skip the fault if the workload has no pods to target.
-                let Some(pod) = fault.victim.checked_rem(self.apps[app].replicas) else { return };
+                let Some(pod) = fault.target_index.checked_rem(self.apps[app].replicas) else { return };
                 Some(format!("a{app}-{pod}"))
             }
             kind if CONTROL_PLANE_FAULTS.contains(&kind) => Some(master),
-            _ if fault.victim.is_multiple_of(2) => Some(machine.clone()),
-            _ => Some(format!("master-{}", fault.victim % self.masters + 1)),
+            _ if fault.target_index.is_multiple_of(2) => Some(machine.clone()),
+            _ => Some(format!("master-{}", fault.target_index % self.control_plane_replicas + 1)),
         };
-        let at = match fault.at {
+        let at = match fault.time_or_phase {
             Ok(seconds) => format!("{seconds}s"),
             Err((unit, phase)) => match unit % 4 {
                 0 => format!("{machine}:{phase}"),
                 1 => format!("p{pool}:{phase}"),
                 2 => format!("masters:{phase}"),
-                _ => format!("master-{}:{phase}", u32::from(unit) % self.masters + 1),
+                _ => format!("master-{}:{phase}", u32::from(unit) % self.control_plane_replicas + 1),
             },
         };
-        let _ = writeln!(text, "[[fault]]\nkind = \"{}\"\nat = \"{at}\"\noffset = \"{}s\"", fault.kind, fault.offset);
+        let _ =
+            writeln!(text, "[[fault]]\nkind = \"{}\"\nat = \"{at}\"\noffset = \"{}s\"", fault.kind, fault.offset_secs);
         if let Some(target) = target {
             let _ = writeln!(text, "target = \"{target}\"");
         }
-        if let (Some(lasting), true) = (fault.lasting, !FAULTS_WITHOUT_DURATION.contains(&fault.kind)) {
+        if let (Some(lasting), true) = (fault.duration, !FAULTS_WITHOUT_DURATION.contains(&fault.kind)) {
             let _ = writeln!(text, "lasting = \"{lasting}\"");
         }
     }

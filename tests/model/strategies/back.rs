@@ -1,4 +1,4 @@
-//! Rollbacks, and upgrade tools that crash in the middle of an upgrade.
+//! Tests rollbacks, and upgrade tools that crash in the middle of an upgrade.
 
 use rollproof::observe::trace::Trace;
 use rollproof::sim::outcome::{UpgradeResult, Verdict};

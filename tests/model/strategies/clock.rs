@@ -15,9 +15,10 @@ fn same_seed_gives_the_same_trace_with_every_strategy() {
     }
 }
 
-/// When the last control-plane health check of `own-plan` passes, in seconds, with the polling interval `every`.
-fn last_health_check_end(every: &str, start: &str) -> f64 {
-    let text = std::fs::read_to_string(path("own-plan")).expect("it is shipped").replace("every = \"15s\"", every);
+/// When the last control-plane health check of `own-plan` passes, in seconds, with the polling interval `interval_setting`.
+fn last_health_check_end_secs(interval_setting: &str, start: &str) -> f64 {
+    let text =
+        std::fs::read_to_string(path("own-plan")).expect("it is shipped").replace("every = \"15s\"", interval_setting);
     let own = &[format!("strategy.start=\"{start}\"")];
     let scenario = scenario::parse("own-plan.toml", &text, own, None).unwrap_or_else(|refused| panic!("{refused}"));
     let outcome = run(&scenario, 1);
@@ -27,9 +28,9 @@ fn last_health_check_end(every: &str, start: &str) -> f64 {
 
 #[test]
 fn polling_delays_each_health_check_by_less_than_one_interval() {
-    let quick = last_health_check_end("every = \"1s\"", "1m");
+    let quick = last_health_check_end_secs("every = \"1s\"", "1m");
     for (period, every) in [(7.0, "every = \"7s\""), (15.0, "every = \"15s\""), (40.0, "every = \"40s\"")] {
-        let slow = last_health_check_end(every, "1m");
+        let slow = last_health_check_end_secs(every, "1m");
         // Each of the three health checks needs two successes, and every failure restarts its polling interval.
         let moved = slow - quick;
         assert!((0.0..3.0 * period).contains(&moved), "{every}: {slow} s and {quick} s");

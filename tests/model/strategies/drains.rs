@@ -6,7 +6,7 @@ use super::{load_shipped, load_with_strategy, longest_phase, run};
 
 /// Permanently powers off a worker during the first worker's upgrade, so that a node of the same group is never Ready
 /// again.
-const DEAD_WORKER: &str =
+const DEAD_WORKER_FAULT_OVERRIDE: &str =
     "fault=[{ kind = \"node-power-off\", target = \"workers-3\", at = \"workers-1:soak\", lasting = \"never\" }]";
 
 fn phase_seconds(outcome: &Outcome, unit: &str, phase: &str) -> f64 {
@@ -36,7 +36,7 @@ fn kops_abandons_a_blocked_group_after_15_minutes_and_starts_the_next() {
 #[test]
 fn failing_kops_validation_stops_the_upgrade_within_30_s_of_its_timeout() {
     // Source: kops pkg/instancegroups/instancegroups.go, validateClusterWithTimeout.
-    let outcome = run(&load_with_strategy("book-ch18", "kops", &[DEAD_WORKER]), 1);
+    let outcome = run(&load_with_strategy("book-ch18", "kops", &[DEAD_WORKER_FAULT_OVERRIDE]), 1);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Failed, "{:?}", outcome.upgrade.blocker);
     let gate = longest_phase(&outcome, "gate");
     assert!((900.0..=930.0).contains(&gate), "{gate} s");
@@ -44,7 +44,7 @@ fn failing_kops_validation_stops_the_upgrade_within_30_s_of_its_timeout() {
     let other = "node_pool=[{ name = \"a\", count = 1 }, { name = \"workers\", count = 3 }, \
                  { name = \"z\", count = 1, upgrade = false, runs_apps = false }, \
                  { name = \"clients\", count = 2, upgrade = false, runs_apps = false, in_load_balancer = false }]";
-    let dead = DEAD_WORKER.replace("workers-3", "z-1");
+    let dead = DEAD_WORKER_FAULT_OVERRIDE.replace("workers-3", "z-1");
     let outcome = run(&load_with_strategy("book-ch18", "kops", &[other, &dead]), 1);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{:?}", outcome.upgrade.blocker);
 }

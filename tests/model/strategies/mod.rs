@@ -58,55 +58,55 @@ fn strategy_names() -> impl Iterator<Item = &'static str> {
 /// The invariants that a strategy violates on `book-ch18`, on all seeds or some, with the source that shows that the
 /// real tool does so. Unlisted strategies violate none.
 struct KnownViolations {
-    name: &'static str,
-    laws: &'static [&'static str],
-    always: bool,
-    source: &'static str,
+    strategy: &'static str,
+    invariants: &'static [&'static str],
+    on_every_seed: bool,
+    citation: &'static str,
 }
 
 const KNOWN_VIOLATIONS: [KnownViolations; 6] = [
     KnownViolations {
-        name: "in-place-no-drain",
-        laws: &["no-exposure", "no-loss"],
-        always: true,
-        source: "kubernetes pkg/controller/nodelifecycle: endpoints stay until a node's grace period is over",
+        strategy: "in-place-no-drain",
+        invariants: &["no-exposure", "no-loss"],
+        on_every_seed: true,
+        citation: "kubernetes pkg/controller/nodelifecycle: endpoints stay until a node's grace period is over",
     },
     KnownViolations {
-        name: "big-bang",
-        laws: &["etcd-quorum", "no-exposure", "no-loss"],
-        always: true,
-        source: "etcd FAQ, \"What is failure tolerance?\"; kops issue 7315",
+        strategy: "big-bang",
+        invariants: &["etcd-quorum", "no-exposure", "no-loss"],
+        on_every_seed: true,
+        citation: "etcd FAQ, \"What is failure tolerance?\"; kops issue 7315",
     },
     KnownViolations {
-        name: "masters-parallel",
-        laws: &["etcd-quorum"],
-        always: true,
-        source: "etcd FAQ, \"What is failure tolerance?\": three members spare one",
+        strategy: "masters-parallel",
+        invariants: &["etcd-quorum"],
+        on_every_seed: true,
+        citation: "etcd FAQ, \"What is failure tolerance?\": three members spare one",
     },
     KnownViolations {
-        name: "delete-drain",
-        laws: &["budget"],
-        always: true,
-        source: "kubectl pkg/cmd/drain/drain.go, --disable-eviction: bypasses budgets",
+        strategy: "delete-drain",
+        invariants: &["budget"],
+        on_every_seed: true,
+        citation: "kubectl pkg/cmd/drain/drain.go, --disable-eviction: bypasses budgets",
     },
     KnownViolations {
-        name: "kubespray",
-        laws: &["version-skew"],
-        always: true,
-        source: "kubespray playbooks/upgrade_cluster.yml: roles kubernetes/node (flush_handlers), then control-plane",
+        strategy: "kubespray",
+        invariants: &["version-skew"],
+        on_every_seed: true,
+        citation: "kubespray playbooks/upgrade_cluster.yml: roles kubernetes/node (flush_handlers), then control-plane",
     },
     // OpenShift upgrades its pools in parallel. If the node of the leading kube-controller-manager reboots while a
     // worker is drained, endpoints are stale until the lease fails over, which can outlast the preStop hook.
     KnownViolations {
-        name: "openshift-mco",
-        laws: &["no-exposure", "no-loss"],
-        always: false,
-        source: "machine-config-operator pkg/controller/node: pools have no order among them",
+        strategy: "openshift-mco",
+        invariants: &["no-exposure", "no-loss"],
+        on_every_seed: false,
+        citation: "machine-config-operator pkg/controller/node: pools have no order among them",
     },
 ];
 
 fn allowed_violations(name: &str) -> &'static [&'static str] {
-    KNOWN_VIOLATIONS.iter().find(|breaks| breaks.name == name).map_or(&[], |breaks| breaks.laws)
+    KNOWN_VIOLATIONS.iter().find(|breaks| breaks.strategy == name).map_or(&[], |breaks| breaks.invariants)
 }
 
 #[test]
@@ -123,9 +123,9 @@ fn every_strategy_completes_with_only_its_known_violations() {
                 "{name}, seed {seed}: {:?}",
                 outcome.reasons
             );
-            let bad = KNOWN_VIOLATIONS.iter().find(|breaks| breaks.name == name);
+            let bad = KNOWN_VIOLATIONS.iter().find(|breaks| breaks.strategy == name);
             assert!(
-                bad.is_none_or(|breaks| !breaks.always) || outcome.verdict == Verdict::Refuted,
+                bad.is_none_or(|breaks| !breaks.on_every_seed) || outcome.verdict == Verdict::Refuted,
                 "{name}, seed {seed}"
             );
             assert_eq!(outcome.etcd.is_none(), scenario.strategy.entry.hides_etcd, "{name}");
@@ -153,10 +153,12 @@ fn violations_over_100_seeds_are_exactly_the_known_ones() {
             );
             broken.extend(found.into_iter().map(str::to_owned));
         }
-        // A listed invariant that no seed violates would hide a future regression.
+        // Also fail if a known violation no longer occurs on any seed, because its stale entry would hide a regression.
         if broken.iter().ne(allowed_violations(name)) {
-            let source =
-                KNOWN_VIOLATIONS.iter().find(|breaks| breaks.name == name).map_or("no source", |breaks| breaks.source);
+            let source = KNOWN_VIOLATIONS
+                .iter()
+                .find(|breaks| breaks.strategy == name)
+                .map_or("no source", |breaks| breaks.citation);
             wrong += &format!("{name}: {broken:?}, listed {:?} ({source})\n", allowed_violations(name));
         }
     }

@@ -12,15 +12,15 @@ use rollproof::strategy::CATALOG;
 use super::{load_shipped, run, violated_invariants};
 
 /// A strategy's name as it appears in scenario file names, with dashes instead of dots.
-fn scenario_prefix(strategy: &str) -> String {
+fn strategy_file_name_prefix(strategy: &str) -> String {
     strategy.replace('.', "-")
 }
 
 /// What a scenario's opening comment expects.
 struct ExpectedResult {
-    holds: bool,
-    laws: BTreeSet<String>,
-    said: Vec<String>,
+    invariants_hold: bool,
+    violated_invariants: BTreeSet<String>,
+    expected_phrases: Vec<String>,
 }
 
 fn scenarios_dir() -> PathBuf {
@@ -43,19 +43,19 @@ fn parse_expectation(name: &str) -> ExpectedResult {
     let said = claim.split('"').skip(1).step_by(2).map(str::to_owned).collect();
     let listed = claim.strip_prefix("refuted (").and_then(|rest| rest.split_once(')')).map_or("", |(laws, _)| laws);
     let laws = listed.split(", ").filter(|law| !law.is_empty()).map(str::to_owned).collect();
-    ExpectedResult { holds: claim.starts_with("holds"), laws, said }
+    ExpectedResult { invariants_hold: claim.starts_with("holds"), violated_invariants: laws, expected_phrases: said }
 }
 
 #[test]
 fn each_strategy_has_a_best_case_and_a_worst_case_scenario() {
     let names = scenario_names();
     for strategy in CATALOG.iter().map(|strategy| strategy.entry.name) {
-        let is_shown = |end: &str| names.contains(&format!("{}-{end}", scenario_prefix(strategy)));
+        let is_shown = |end: &str| names.contains(&format!("{}-{end}", strategy_file_name_prefix(strategy)));
         match strategy {
             // These strategies are not upgrade tools and need no such scenarios. Custom plans are covered by
             // `scenarios/own-plan.toml`.
             "none" | "by-hand" | "kubectl-drain" | "plan" | "runbook" => {}
-            // This strategy has no best case.
+            // `big-bang` has only a worst-case scenario.
             "big-bang" => assert!(is_shown("worst"), "{strategy}"),
             _ => assert!(is_shown("best") && is_shown("worst"), "{strategy}"),
         }
@@ -67,10 +67,13 @@ fn every_scenario_of_a_strategy_ends_as_its_comment_says() {
     let mut wrong = String::new();
     for name in scenario_names() {
         let claim = parse_expectation(&name);
-        assert!(claim.holds == claim.laws.is_empty(), "{name} expects neither `holds` nor `refuted (LAWS)`");
+        assert!(
+            claim.invariants_hold == claim.violated_invariants.is_empty(),
+            "{name} expects neither `holds` nor `refuted (LAWS)`"
+        );
         let scenario = load_shipped(&format!("strategies/{name}"), &[]);
         assert!(
-            name.starts_with(&scenario_prefix(scenario.strategy.name())),
+            name.starts_with(&strategy_file_name_prefix(scenario.strategy.name())),
             "{name} is about {}",
             scenario.strategy.name()
         );
@@ -82,10 +85,10 @@ fn every_scenario_of_a_strategy_ends_as_its_comment_says() {
             let told = |said: &&String| {
                 blocker.contains(said.as_str()) || remarks.iter().any(|remark| remark.contains(said.as_str()))
             };
-            let right = broken == claim.laws
-                && claim.holds == (outcome.verdict == Verdict::Holds)
+            let right = broken == claim.violated_invariants
+                && claim.invariants_hold == (outcome.verdict == Verdict::Holds)
                 && (outcome.upgrade.is_blocked_by_pdb() || !blocker.contains("PodDisruptionBudget"))
-                && claim.said.iter().all(|said| told(&said));
+                && claim.expected_phrases.iter().all(|said| told(&said));
             if !right {
                 wrong += &format!("{name}, seed {seed}: {:?} {broken:?}; {blocker}; {remarks:?}\n", outcome.verdict);
             }

@@ -1,5 +1,5 @@
-//! Snapshots of the upgrade steps on `book-ch18`, for the strategies that are built from parts of others. Each line is
-//! one step, with the minute in which it starts.
+//! Snapshot tests of the upgrade steps on the `book-ch18` scenario, for strategies that reuse parts of other
+//! strategies. Each line is one step, with the minute in which it starts.
 
 use std::fmt::Write;
 

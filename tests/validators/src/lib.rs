@@ -11,14 +11,14 @@ use std::process::{Command, Output};
 use serde_json::Value as Json;
 
 /// Runs the program in the root of the repository.
-fn rollproof(arguments: &[&str]) -> Output {
+fn run_rollproof(arguments: &[&str]) -> Output {
     let program = std::env::var_os("ROLLPROOF").expect("ROLLPROOF is the path of the program; use .ci/validators");
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     Command::new(program).args(arguments).current_dir(root).env_clear().output().expect("the program runs")
 }
 
 /// Runs a command that prints JSON and exits 0 or 1.
-fn json(arguments: &[&str]) -> Json {
+fn run_and_parse_json(arguments: &[&str]) -> Json {
     let output = rollproof(arguments);
     assert!(matches!(output.status.code(), Some(0 | 1)), "{arguments:?}: {output:?}");
     serde_json::from_slice(&output.stdout).expect("the output is JSON")

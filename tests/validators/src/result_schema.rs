@@ -4,7 +4,7 @@ use serde_json::Value as Json;
 
 use crate::{json, shipped_run_result};
 
-fn schema() -> Json {
+fn result_schema_json() -> Json {
     json(&["schema", "result"])
 }
 

@@ -1,14 +1,14 @@
-//! The JSON Schema of scenarios, as an editor applies it.
+//! Tests the scenario JSON Schema with a third-party validator, as an editor would apply it.
 
 use serde_json::Value as Json;
 
 use crate::{json, rollproof};
 
-fn schema() -> Json {
+fn scenario_schema_json() -> Json {
     json(&["schema"])
 }
 
-fn as_json(text: &str) -> Json {
+fn toml_to_json(text: &str) -> Json {
     toml::from_str(text).expect("the text is TOML")
 }
 

@@ -12,10 +12,10 @@ use rustyline::{CompletionType, Config, Context, Editor};
 use crate::cli::exit::Failure;
 
 /// The longest line that is read from a pipe, in bytes. It is just over the size limit of a whole runbook.
-const MAX_LINE_BYTES: u64 = rollproof::strategy::runbook::MAX_BYTES as u64 + 1;
+const MAX_LINE_BYTES: u64 = rollproof::strategy::runbook::MAX_RUNBOOK_BYTES as u64 + 1;
 
-/// The words that can follow each of these words. The empty word stands for the start of a command.
-const NEXT_WORDS: [(&str, &str); 19] = [
+/// Tab completions: pairs of a word and the words that can follow it. The empty word stands for the start of a command.
+const NEXT_WORD_COMPLETIONS: [(&str, &str); 19] = [
     (
         "",
         "kubectl kops ssh sudo kubeadm apt-get apt-mark apt-cache systemctl reboot etcdctl sleep fault \
@@ -41,8 +41,8 @@ const NEXT_WORDS: [(&str, &str); 19] = [
     ("snapshot", "save status restore"),
 ];
 
-/// The usual flags of the commands that contain each of these words.
-const FLAGS: [(&str, &str); 7] = [
+/// Tab completions: pairs of a command word, such as `drain`, and its usual flags.
+const FLAG_COMPLETIONS_BY_COMMAND: [(&str, &str); 7] = [
     ("drain", "--ignore-daemonsets --delete-emptydir-data --force --disable-eviction --grace-period= --timeout="),
     ("get", "--all-namespaces --namespace --output=wide"),
     ("wait", "--for=condition=Ready --for=condition=Available --for=delete --all --timeout="),
@@ -52,12 +52,11 @@ const FLAGS: [(&str, &str); 7] = [
     ("validate", "--wait"),
 ];
 
-/// One line of input.
 pub(super) enum ReadLineOutcome {
     Text(String),
     /// The user pressed Ctrl-C.
     Cancelled,
-    End,
+    Eof,
 }
 
 pub(super) enum CommandReader {
@@ -88,7 +87,7 @@ impl CommandReader {
             }
             let text = String::from_utf8_lossy(&bytes);
             return Ok(if bytes.is_empty() {
-                ReadLineOutcome::End
+                ReadLineOutcome::Eof
             } else {
                 ReadLineOutcome::Text(text.trim_end_matches(['\n', '\r']).to_owned())
             });
@@ -97,7 +96,7 @@ impl CommandReader {
         match editor.readline(prompt) {
             Ok(text) => Ok(ReadLineOutcome::Text(text)),
             Err(ReadlineError::Interrupted) => Ok(ReadLineOutcome::Cancelled),
-            Err(ReadlineError::Eof) => Ok(ReadLineOutcome::End),
+            Err(ReadlineError::Eof) => Ok(ReadLineOutcome::Eof),
             Err(error) => Err(stdin_read_failure(&error)),
         }
     }
@@ -122,9 +121,9 @@ impl TabCompleter {
     /// The words that can follow `previous_words` and start like `word`.
     fn completions_for_word(&self, previous_words: &[&str], word: &str) -> Vec<String> {
         let words = |list: &str| list.split(' ').map(str::to_owned).collect::<Vec<_>>();
-        let next = |last: &str| NEXT_WORDS.iter().find(|(of, _)| *of == last).map(|(_, list)| words(list));
+        let next = |last: &str| NEXT_WORD_COMPLETIONS.iter().find(|(of, _)| *of == last).map(|(_, list)| words(list));
         let all = match previous_words {
-            _ if word.starts_with('-') => FLAGS
+            _ if word.starts_with('-') => FLAG_COMPLETIONS_BY_COMMAND
                 .iter()
                 .find(|(of, _)| previous_words.contains(of))
                 .map(|(_, list)| words(list))

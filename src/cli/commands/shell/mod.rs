@@ -5,7 +5,7 @@ mod input;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
-use rollproof::api::session::HEADER;
+use rollproof::api::session::SAVED_RUNBOOK_HEADER;
 use rollproof::api::{Reply, Session, SessionError};
 use rollproof::prove::review;
 use rollproof::report::figures::{clock, counted};
@@ -16,10 +16,10 @@ use rollproof::report::{json, replay};
 use rollproof::scenario::Scenario;
 use rollproof::sim::runbook::ClusterStatus;
 use rollproof::sim::{Finished, InternalError, Watch};
-use rollproof::strategy::runbook::{COMMANDS_KEY, RUNBOOK, statement_ranges};
+use rollproof::strategy::runbook::{RUNBOOK_COMMANDS_SETTING_KEY, RUNBOOK_STRATEGY, statement_ranges};
 
 use super::compare::validation_failure;
-use super::run::run_failure;
+use super::run::single_run_error_to_failure;
 use crate::cli::args::{self, Args, OutputFormat, ScenarioArgs};
 use crate::cli::exit::{Exit, Failure};
 use crate::cli::input::{plan, runbook};
@@ -27,17 +27,17 @@ use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::{OutputDir, path_is_taken, read_text};
 use input::{CommandReader, ReadLineOutcome};
 
-const HELP: &str = include_str!("help.txt");
+const SHELL_HELP_TEXT: &str = include_str!("help.txt");
 /// The file that `replay` writes by default.
 const REPLAY_FILE: &str = "replay.html";
-/// The runbook's name in reports until it has been saved.
-const UNSAVED: &str = "shell";
+/// The name that reports show for a shell session's runbook until the user saves it to a file.
+const UNSAVED_RUNBOOK_NAME: &str = "shell";
 
-/// How a shell starts.
+/// The startup options of `rollproof shell`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ShellOptions {
     pub(crate) seed: u64,
-    /// The runbook to continue, if it exists, and the default file of `save`.
+    /// The runbook file to load at startup if it exists, and the default destination of the `save` command.
     pub(crate) file: Option<PathBuf>,
     /// The arguments that select the cluster in `rollproof run`.
     pub(crate) scenario_args: Vec<String>,
@@ -46,7 +46,11 @@ pub(crate) struct ShellOptions {
 }
 
 /// Runs the shell on the cluster of a scenario.
-pub(crate) fn shell(args: &Args, flags: &args::Shell, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(crate) fn run_shell_command(
+    args: &Args,
+    flags: &args::ShellArgs,
+    terminal: &mut Terminal,
+) -> Result<Exit, Failure> {
     if flags.plan.scenario.iter().chain(&flags.plan.more).any(|path| path == Path::new("-")) {
         let help = "save the scenario or the manifests to a file";
         return Err(Failure::Input(format!("error: the shell reads its commands from standard input\n  help: {help}")));
@@ -55,7 +59,7 @@ pub(crate) fn shell(args: &Args, flags: &args::Shell, terminal: &mut Terminal) -
         let help = "omit --strategy and ROLLPROOF_STRATEGY";
         return Err(Failure::Input(format!("error: in the shell, your commands are the strategy\n  help: {help}")));
     }
-    runbook::read_at_most_one(&flags.plan.runbook)?;
+    runbook::read_at_most_one_runbook(&flags.plan.runbook)?;
     let without_runbook = ScenarioArgs { runbook: Vec::new(), ..flags.plan.clone() };
     let options = ShellOptions {
         seed: flags.seed,
@@ -64,8 +68,8 @@ pub(crate) fn shell(args: &Args, flags: &args::Shell, terminal: &mut Terminal) -
         is_json: args.output == OutputFormat::Json,
     };
     // Read the scenario with the runbook strategy in place, so that `--set` can change that strategy's settings.
-    let mut plan = ScenarioArgs { strategy: Some(RUNBOOK.entry.name.to_owned()), ..without_runbook };
-    plan.overrides.push(format!("strategy.{COMMANDS_KEY}=''"));
+    let mut plan = ScenarioArgs { strategy: Some(RUNBOOK_STRATEGY.entry.name.to_owned()), ..without_runbook };
+    plan.overrides.push(format!("strategy.{RUNBOOK_COMMANDS_SETTING_KEY}=''"));
     let cluster = plan::load_scenario(&plan, terminal)?;
     if !cluster.warnings.is_empty() {
         terminal.print_note(&format!("{:#}", cluster.warnings));
@@ -80,10 +84,16 @@ pub(crate) fn run_interactive_shell(
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
     let session = Session::new(cluster.clone(), options.seed);
-    let mut shell =
-        Shell { session, options, file: None, saved: String::new(), input: CommandReader::open()?, terminal };
+    let mut shell = Shell {
+        session,
+        options,
+        file: None,
+        last_saved_runbook: String::new(),
+        input: CommandReader::open()?,
+        terminal,
+    };
     shell.start(cluster)?;
-    let mut exit = Exit::Holds;
+    let mut exit = Exit::Success;
     while let Some(command) = shell.read_command()? {
         match shell.execute(&command) {
             Ok(ContinueOrLeave::Continue) => {}
@@ -115,8 +125,8 @@ struct Shell<'s> {
     options: &'s ShellOptions,
     /// The file that the session was last loaded from or saved to.
     file: Option<PathBuf>,
-    /// The runbook as it was last loaded or saved, or when the user was warned that it is not saved.
-    saved: String,
+    /// The runbook text at the last load, save or unsaved-changes warning. Used to detect unsaved commands.
+    last_saved_runbook: String,
     input: CommandReader,
     terminal: &'s mut Terminal,
 }
@@ -126,7 +136,7 @@ impl Shell<'_> {
         matches!(self.input, CommandReader::Pipe)
     }
 
-    /// Prints lines that may contain the user's text.
+    /// Prints text with control characters escaped, because it may contain user input. Prints nothing in JSON mode.
     fn print(&mut self, text: &str) -> Result<(), Failure> {
         let lines: String = text.lines().map(|line| format!("{}\n", escaped(line))).collect();
         if self.options.is_json { Ok(()) } else { self.terminal.print(&lines) }
@@ -140,10 +150,10 @@ impl Shell<'_> {
                 SessionError::Invalid(refused) => validation_failure(refused),
                 other => self.session_error_to_failure(other),
             })?;
-            // A built-in runbook has no file to save to.
+            // A built-in runbook is not a file on disk, so it cannot be the default destination of `save`.
             self.file.take_if(|path| !path.exists());
         }
-        self.saved = self.session.runbook();
+        self.last_saved_runbook = self.session.runbook();
         let status = self.simulate_command("")?.status;
         let plane = &cluster.spec.control_plane;
         let goal = if plane.from == plane.to { String::new() } else { format!(", to be upgraded to {}", plane.to) };
@@ -169,8 +179,8 @@ impl Shell<'_> {
                     command.extend([&line, "\n"]);
                 }
                 ReadLineOutcome::Cancelled => command.clear(),
-                ReadLineOutcome::End if command.is_empty() && self.confirm_exit_if_unsaved()? => return Ok(None),
-                ReadLineOutcome::End => return Ok(Some(command)),
+                ReadLineOutcome::Eof if command.is_empty() && self.confirm_exit_if_unsaved()? => return Ok(None),
+                ReadLineOutcome::Eof => return Ok(Some(command)),
             }
             if !command.is_empty() && Session::is_complete(&command) {
                 return Ok(Some(command));
@@ -181,7 +191,8 @@ impl Shell<'_> {
     /// Whether the shell may end. On a terminal, the first attempt with unsaved commands only warns.
     fn confirm_exit_if_unsaved(&mut self) -> Result<bool, Failure> {
         let runbook = self.session.runbook();
-        let is_unsaved = std::mem::replace(&mut self.saved, runbook) != self.saved && !self.is_piped();
+        let is_unsaved =
+            std::mem::replace(&mut self.last_saved_runbook, runbook) != self.last_saved_runbook && !self.is_piped();
         if is_unsaved {
             self.print("Your commands are not saved. Type `save FILE` to keep them, or `exit` again.")?;
         }
@@ -193,11 +204,11 @@ impl Shell<'_> {
         let rest = rest.trim();
         match (name, rest) {
             ("", _) => {}
-            ("help", _) => self.print(HELP)?,
-            ("history", "") => self.print(self.session.runbook().trim_start_matches(HEADER))?,
+            ("help", _) => self.print(SHELL_HELP_TEXT)?,
+            ("history", "") => self.print(self.session.runbook().trim_start_matches(SAVED_RUNBOOK_HEADER))?,
             ("undo", "") => self.undo()?,
-            ("save", _) => self.save(rest)?,
-            ("replay", _) => self.replay(rest)?,
+            ("save", _) => self.save_runbook_and_report(rest)?,
+            ("replay", _) => self.write_html_replay(rest)?,
             ("exit" | "quit", "") if name == "quit" || self.session.host().is_none() => {
                 return Ok(if self.confirm_exit_if_unsaved()? {
                     ContinueOrLeave::Leave
@@ -229,7 +240,7 @@ impl Shell<'_> {
             SessionError::Run(InternalError::Stopped { .. }) => {
                 return Failure::Interrupted("the command was cancelled".to_owned());
             }
-            SessionError::Run(error) => return run_failure(error, self.options.seed),
+            SessionError::Run(error) => return single_run_error_to_failure(error, self.options.seed),
             SessionError::Stuck(command) if command.exit_code.is_some() => {
                 (error.to_string(), "correct that line, or append `|| true` to it, to continue the runbook")
             }
@@ -283,16 +294,16 @@ impl Shell<'_> {
         self.print_status(status)
     }
 
-    /// The runbook's name in reports.
     fn runbook_display_name(&self) -> String {
-        self.file.as_ref().map_or(UNSAVED.into(), |path| path.to_string_lossy()).into_owned()
+        self.file.as_ref().map_or(UNSAVED_RUNBOOK_NAME.into(), |path| path.to_string_lossy()).into_owned()
     }
 
     /// Simulates the session's runbook to the end, as `rollproof run` does.
     fn simulate_whole_runbook(&self) -> Result<Finished, Failure> {
         let plan = self.session.scenario(&self.runbook_display_name()).map_err(validation_failure)?;
         let watch = Watch { trace: true, stop: Some(self.terminal.interrupt().flag()), progress: None };
-        review::run(&plan, self.options.seed, watch).map_err(|error| run_failure(&error, self.options.seed))
+        review::run(&plan, self.options.seed, watch)
+            .map_err(|error| single_run_error_to_failure(&error, self.options.seed))
     }
 
     /// The words of the `rollproof run` command that repeats the saved session.
@@ -302,12 +313,13 @@ impl Shell<'_> {
         [&["rollproof".to_owned(), "run".to_owned()][..], &self.options.scenario_args, &options].concat()
     }
 
-    fn save(&mut self, arguments: &str) -> Result<(), Failure> {
-        let is_runbook =
-            |text: &str| text.starts_with(HEADER) || statement_ranges(text).is_some_and(|all| all.is_empty());
+    fn save_runbook_and_report(&mut self, arguments: &str) -> Result<(), Failure> {
+        let is_runbook = |text: &str| {
+            text.starts_with(SAVED_RUNBOOK_HEADER) || statement_ranges(text).is_some_and(|all| all.is_empty())
+        };
         let path = parse_output_file_argument("save", arguments, self.file.as_deref(), is_runbook)?;
-        self.saved = self.session.runbook();
-        write(&path, &self.saved)?;
+        self.last_saved_runbook = self.session.runbook();
+        write_text_file(&path, &self.last_saved_runbook)?;
         self.file = Some(path);
         self.print(&format!("Saved {}.\n\n", self.runbook_display_name()))?;
         let finished = self.simulate_whole_runbook()?;
@@ -316,12 +328,12 @@ impl Shell<'_> {
             &finished.outcome,
             finished.trace.as_ref(),
             &style,
-            self.terminal.report_layout_for_width(),
+            self.terminal.window_width_report_layout(),
         );
         if self.options.is_json { Ok(()) } else { self.terminal.print_report(&page) }
     }
 
-    fn replay(&mut self, arguments: &str) -> Result<(), Failure> {
+    fn write_html_replay(&mut self, arguments: &str) -> Result<(), Failure> {
         let arguments =
             if matches!(arguments, "" | "--force") { &format!("{arguments} {REPLAY_FILE}") } else { arguments };
         let path = parse_output_file_argument("replay", arguments, None, |text| {
@@ -334,7 +346,7 @@ impl Shell<'_> {
             message: "the replay could not be rendered".to_owned(),
             seed: Some(self.options.seed),
         };
-        write(&path, &page.ok_or_else(defect)?)?;
+        write_text_file(&path, &page.ok_or_else(defect)?)?;
         self.print(&format!("Wrote {}. Open it in a browser.", path.display()))
     }
 }
@@ -345,8 +357,8 @@ fn format_error(message: &str, help: Option<&str>) -> String {
     wrapped.collect::<Vec<_>>().join("\n")
 }
 
-/// The file that the arguments `[--force] [FILE]` of a `command` name. Without `--force`, an existing file must be the
-/// `default` one or have a text that `may_overwrite_text` accepts.
+/// Parses the `[--force] [FILE]` arguments of a shell command and returns the output path. Without `--force`, an
+/// existing file is accepted only if it is `default` or `may_overwrite_text` accepts its contents.
 fn parse_output_file_argument(
     command: &str,
     arguments: &str,
@@ -370,7 +382,7 @@ fn parse_output_file_argument(
     Ok(path.to_owned())
 }
 
-fn write(path: &Path, text: &str) -> Result<(), Failure> {
+fn write_text_file(path: &Path, text: &str) -> Result<(), Failure> {
     let folder = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let name = path.file_name().ok_or_else(|| Failure::write_failed(path, &"it is not a file name"))?;
     OutputDir::from_path_unchecked(folder).write(&name.to_string_lossy(), text.as_bytes())

@@ -8,49 +8,52 @@ use crate::import::cluster::{Cluster, NodePool, Taint, UpgradeTool, toml_int_or_
 use crate::import::tables::{Origin, Sourced, TomlLine, toml_string};
 use crate::import::tree::YamlRef;
 
-const STRATEGY: &str = "aks-rolling";
+const AKS_UPGRADE_STRATEGY_NAME: &str = "aks-rolling";
 /// The addresses that a node takes from the pod CIDR with Azure CNI Overlay or kubenet: a /24. Source: AKS
 /// documentation, "IP address planning".
-const POD_BLOCK_ADDRESSES: u64 = 256;
+const POD_CIDR_ADDRESSES_PER_NODE: u64 = 256;
 /// The drain timeouts that AKS accepts, in minutes.
 const DRAIN_TIMEOUT_MINUTES: RangeInclusive<i64> = 5..=1440;
 /// The node soak durations that AKS accepts, in minutes.
-const SOAK_MINUTES: RangeInclusive<i64> = 0..=30;
+const NODE_SOAK_MINUTES_RANGE: RangeInclusive<i64> = 0..=30;
 
-pub(super) fn read_cluster(cluster: &mut Cluster, resource: Resource<'_>) {
-    let strategy =
-        cluster.strategy.get_or_insert(UpgradeTool { name: resource.with_source_location(STRATEGY), rows: Vec::new() });
+pub(super) fn read_managed_cluster(cluster: &mut Cluster, resource: Resource<'_>) {
+    let strategy = cluster.strategy.get_or_insert(UpgradeTool {
+        name: resource.with_source_location(AKS_UPGRADE_STRATEGY_NAME),
+        setting_lines: Vec::new(),
+    });
     if resource.is_true_at("upgrade_override.force_upgrade_enabled") {
-        let origin = Origin::Taken(resource.0.at.location());
-        strategy.rows.push(TomlLine { key: "force_upgrade".to_owned(), value: "true".to_owned(), origin });
+        let origin = Origin::Taken(resource.0.yaml.location());
+        strategy.setting_lines.push(TomlLine { key: "force_upgrade".to_owned(), value: "true".to_owned(), origin });
     }
     if resource.text_at("node_provisioning_profile.mode") == Some("Auto") {
         let reason = "nodes that node auto-provisioning creates are not included in the scenario";
-        cluster.lost.push(resource.unsupported_field("node_provisioning_profile", reason));
+        cluster.unsupported_fields.push(resource.unsupported_field("node_provisioning_profile", reason));
     }
 }
 
 pub(super) fn read_node_pool(reader: &mut NodePoolReader<'_>, resource: Resource<'_>) -> NodePool {
     let group = resource.name_or_address_suffix("name");
-    let mut pool = reader.new_pool(resource, group, STRATEGY);
+    let mut pool = reader.new_pool(resource, group, AKS_UPGRADE_STRATEGY_NAME);
     let (min, max) = (resource.u32_at("min_count"), resource.u32_at("max_count"));
     resource.set_node_count_and_limits(&mut pool, PoolSize { count: resource.u32_at("node_count"), min, max });
-    pool.zones = Some(resource.with_source_location(resource.zone_count("zones").unwrap_or(1)));
+    pool.zone_count = Some(resource.with_source_location(resource.zone_count("zones").unwrap_or(1)));
     pool.max_pods = resource.max_pods("max_pods");
     pool.set_instance_type(resource.attribute("vm_size"));
     pool.labels = Some(resource.labels_with_pool_label("node_labels", "kubernetes.azure.com/agentpool", group));
-    pool.taints = resource.0.at.field("values").map_or_else(Vec::new, |at| Taint::read_list(at, "node_taints"));
+    pool.taints = resource.0.yaml.field("values").map_or_else(Vec::new, |at| Taint::read_list(at, "node_taints"));
     if resource.is_true_at("only_critical_addons_enabled") {
         pool.taints.push(Taint { value: "true".to_owned(), ..Taint::new("CriticalAddonsOnly", "NoSchedule") });
     }
-    pool.lost.extend((resource.text_at("priority") == Some("Spot")).then(|| resource.unsupported_spot_field()));
+    pool.unsupported_fields
+        .extend((resource.text_at("priority") == Some("Spot")).then(|| resource.unsupported_spot_field()));
     read_upgrade_settings(&mut pool, resource);
     read_subnets(reader, &mut pool, resource);
     pool
 }
 
 fn read_upgrade_settings(pool: &mut NodePool, resource: Resource<'_>) {
-    // A state has 0 for a number that is not set.
+    // Terraform state stores 0 for a number that is not set.
     let setting = |key: &str| resource.attribute(&format!("upgrade_settings.{key}"));
     let unless_zero = |key: &str| setting(key).filter(|at| !matches!(at.text(), Some("0" | "0%")));
     match (unless_zero("max_surge"), unless_zero("max_unavailable")) {
@@ -71,7 +74,7 @@ fn read_upgrade_settings(pool: &mut NodePool, resource: Resource<'_>) {
     pool.add_upgrade_tool_setting(
         "node_soak_duration",
         unless_zero("node_soak_duration_in_minutes"),
-        minutes(SOAK_MINUTES),
+        minutes(NODE_SOAK_MINUTES_RANGE),
     );
     let behavior = |at: YamlRef<'_>| at.text().filter(|it| matches!(*it, "Cordon" | "Schedule")).map(toml_string);
     pool.add_upgrade_tool_setting("undrainable_node_behavior", setting("undrainable_node_behavior"), behavior);
@@ -79,7 +82,7 @@ fn read_upgrade_settings(pool: &mut NodePool, resource: Resource<'_>) {
 
 /// Records which address ranges the pool's nodes use. Source: AKS documentation, "IP address planning".
 fn read_subnets(reader: &mut NodePoolReader<'_>, pool: &mut NodePool, resource: Resource<'_>) {
-    let network = |key: &str| reader.definition?.attribute(&format!("network_profile.{key}"));
+    let network = |key: &str| reader.cluster_resource?.attribute(&format!("network_profile.{key}"));
     let is_flat = network("network_plugin").and_then(YamlRef::text) == Some("azure")
         && network("network_plugin_mode")
             .and_then(YamlRef::text)
@@ -90,20 +93,20 @@ fn read_subnets(reader: &mut NodePoolReader<'_>, pool: &mut NodePool, resource: 
     if pods_share_subnet && max_pods.is_none() {
         pool.max_pods = Some(Sourced::assumed(AZURE_CNI_MAX_PODS, "the default of Azure CNI"));
     }
-    let subnet = resource.0.at.field("subnet");
+    let subnet = resource.0.yaml.field("subnet");
     let nodes =
         subnet.and_then(|at| AddressRange::from_azure_subnet(at.text_at("name"), at.field("address_prefixes")?));
     if pods_share_subnet && nodes.is_none() && resource.attribute("vnet_subnet_id").is_some() {
         let reason = "the size of the subnet is not in the input, so it never runs out of addresses; add `[[subnet]]`";
-        reader.cluster.lost.push(resource.unsupported_field("vnet_subnet_id", reason));
+        reader.cluster.unsupported_fields.push(resource.unsupported_field("vnet_subnet_id", reason));
     }
     if has_pod_subnet {
         let reason = "a separate pod subnet never runs out of addresses in the simulation";
-        reader.cluster.lost.push(resource.unsupported_field("pod_subnet_id", reason));
+        reader.cluster.unsupported_fields.push(resource.unsupported_field("pod_subnet_id", reason));
     }
     let pods = network("pod_cidr").filter(|_| !is_flat).and_then(|at| AddressRange::from_cidr_blocks("pods", at));
     let per_node = if pods_share_subnet { AddressesPerNode::NodeAndPods(max_pods) } else { AddressesPerNode::Fixed(1) };
-    for (range, per_node) in [(nodes, per_node), (pods, AddressesPerNode::Fixed(POD_BLOCK_ADDRESSES))] {
+    for (range, per_node) in [(nodes, per_node), (pods, AddressesPerNode::Fixed(POD_CIDR_ADDRESSES_PER_NODE))] {
         let group = resource.name_or_address_suffix("name").to_owned();
         reader.cluster.subnet_uses.extend(range.map(|range| NodeGroupSubnet { range, group, per_node }));
     }

@@ -1,19 +1,19 @@
 //! Reads `aws_eks_cluster` and `aws_eks_node_group`.
 
 use super::{NodePoolReader, PoolSize, Resource};
-use crate::import::cluster::upgrade_tools::EKS_AUTO_MODE;
+use crate::import::cluster::upgrade_tools::EKS_AUTO_STRATEGY_NAME;
 use crate::import::cluster::{Cluster, NodePool, UpgradeTool, toml_int_or_percent};
 use crate::import::tables::toml_string;
 use crate::import::tree::YamlRef;
 
-pub(super) fn read_cluster(cluster: &mut Cluster, resource: Resource<'_>) {
+pub(super) fn read_managed_cluster(cluster: &mut Cluster, resource: Resource<'_>) {
     let is_auto = resource.is_true_at("compute_config.enabled");
     if is_auto && !cluster.pools.is_empty() {
         let reason = "nodes that EKS Auto Mode provisions are not included in the scenario";
-        cluster.lost.push(resource.unsupported_field("compute_config", reason));
+        cluster.unsupported_fields.push(resource.unsupported_field("compute_config", reason));
     }
-    let name = resource.with_source_location(if is_auto { EKS_AUTO_MODE } else { "eks-managed" });
-    cluster.strategy.get_or_insert(UpgradeTool { name, rows: Vec::new() });
+    let name = resource.with_source_location(if is_auto { EKS_AUTO_STRATEGY_NAME } else { "eks-managed" });
+    cluster.strategy.get_or_insert(UpgradeTool { name, setting_lines: Vec::new() });
 }
 
 pub(super) fn read_node_group(reader: &mut NodePoolReader<'_>, resource: Resource<'_>) -> NodePool {
@@ -25,12 +25,13 @@ pub(super) fn read_node_group(reader: &mut NodePoolReader<'_>, resource: Resourc
         &mut pool,
         PoolSize { count: size("desired_size"), min: size("min_size"), max: size("max_size") },
     );
-    pool.zones = resource.zone_count("subnet_ids").map(|count| resource.with_source_location(count));
+    pool.zone_count = resource.zone_count("subnet_ids").map(|count| resource.with_source_location(count));
     pool.set_instance_type(resource.items_at("instance_types").next());
     pool.labels = Some(resource.labels_with_pool_label("labels", "eks.amazonaws.com/nodegroup", group));
     pool.taints = resource.taints("taint");
-    pool.lost.extend((resource.text_at("capacity_type") == Some("SPOT")).then(|| resource.unsupported_spot_field()));
-    // A state has 0 for the one of the two limits that is not set.
+    pool.unsupported_fields
+        .extend((resource.text_at("capacity_type") == Some("SPOT")).then(|| resource.unsupported_spot_field()));
+    // Terraform state stores 0 for whichever of the two `update_config` limits is unset.
     let limit = |key: &str| resource.attribute(&format!("update_config.{key}")).filter(|at| at.as_int() != Some(0));
     let percent =
         |at: YamlRef<'_>| at.as_int().filter(|it| (1..=100).contains(it)).map(|it| toml_string(&format!("{it}%")));

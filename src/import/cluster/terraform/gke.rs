@@ -7,23 +7,23 @@ use crate::import::cluster::{Cluster, NodePool, UpgradeTool, toml_int_or_percent
 use crate::import::tables::{Sourced, toml_string};
 use crate::import::tree::YamlRef;
 
-/// The number of zones in which a regional cluster has nodes by default.
-const REGIONAL_ZONES: u32 = 3;
-/// The default maximum number of pods on a node of a Standard cluster.
+/// The number of zones in which a regional GKE cluster has nodes by default.
+const REGIONAL_CLUSTER_ZONE_COUNT: u32 = 3;
+/// The default maximum number of pods per node in a GKE Standard cluster.
 const DEFAULT_MAX_PODS: u32 = 110;
-const BLUE_GREEN: &str = "upgrade_settings.blue_green_settings";
+const BLUE_GREEN_SETTINGS_PATH: &str = "upgrade_settings.blue_green_settings";
 
-pub(super) fn read_cluster(cluster: &mut Cluster, resource: Resource<'_>) {
+pub(super) fn read_managed_cluster(cluster: &mut Cluster, resource: Resource<'_>) {
     let name = resource.with_source_location(if resource.is_true_at("enable_autopilot") {
         "gke-autopilot"
     } else {
         "gke-surge"
     });
-    cluster.strategy.get_or_insert(UpgradeTool { name, rows: Vec::new() });
+    cluster.strategy.get_or_insert(UpgradeTool { name, setting_lines: Vec::new() });
 }
 
 pub(super) fn read_node_pool(reader: &mut NodePoolReader<'_>, resource: Resource<'_>) -> NodePool {
-    let (group, cluster) = (resource.name_or_address_suffix("name"), reader.definition);
+    let (group, cluster) = (resource.name_or_address_suffix("name"), reader.cluster_resource);
     let is_blue_green = resource.text_at("upgrade_settings.strategy") == Some("BLUE_GREEN");
     let mut pool = reader.new_pool(resource, group, if is_blue_green { "gke-blue-green" } else { "gke-surge" });
     let zones = zone_count(resource, cluster);
@@ -34,7 +34,7 @@ pub(super) fn read_node_pool(reader: &mut NodePoolReader<'_>, resource: Resource
     };
     let count = per_zone("node_count").or(per_zone("initial_node_count").filter(|count| *count > 0));
     resource.set_node_count_and_limits(&mut pool, PoolSize { count, min: limit("min"), max: limit("max") });
-    pool.zones = Some(zones);
+    pool.zone_count = Some(zones);
     pool.max_pods = resource.max_pods("max_pods_per_node").or_else(|| cluster?.max_pods("default_max_pods_per_node"));
     pool.set_instance_type(resource.attribute("node_config.machine_type"));
     pool.labels = Some(resource.labels_with_pool_label("node_config.labels", "cloud.google.com/gke-nodepool", group));
@@ -42,11 +42,11 @@ pub(super) fn read_node_pool(reader: &mut NodePoolReader<'_>, resource: Resource
     pool.taints.sort_unstable();
     pool.taints.dedup();
     if resource.is_true_at("node_config.spot") || resource.is_true_at("node_config.preemptible") {
-        pool.lost.push(resource.unsupported_spot_field());
+        pool.unsupported_fields.push(resource.unsupported_spot_field());
     }
     if resource.attribute("node_drain_config").is_some() {
         let reason = "the pool's own drain settings are not read; to change the limit, set its `strategy.drain_limit`";
-        pool.lost.push(resource.unsupported_field("rolling update setting `node_drain_config`", reason));
+        pool.unsupported_fields.push(resource.unsupported_field("rolling update setting `node_drain_config`", reason));
     }
     if is_blue_green {
         read_blue_green_settings(&mut pool, resource);
@@ -80,29 +80,32 @@ fn zone_count(pool: Resource<'_>, cluster: Option<Resource<'_>>) -> Sourced<u32>
     let location = cluster.and_then(|cluster| cluster.text_at("location")).or(pool.text_at("location"));
     let is_zonal = location.map(|location| location.split('-').count() > 2);
     match (cluster.and_then(|cluster| cluster.zone_count("node_locations")), is_zonal) {
-        // The `node_locations` of a zonal cluster leave out its own zone.
+        // A zonal GKE cluster's `node_locations` omit the cluster's own zone, so add one.
         (Some(count), _) => {
             pool.with_source_location((count + u32::from(is_zonal == Some(true))).min(super::MAX_ZONES))
         }
         (None, Some(true)) => pool.with_source_location(1),
-        (None, Some(false)) => Sourced::assumed(REGIONAL_ZONES, "a regional GKE cluster has three zones by default"),
+        (None, Some(false)) => {
+            Sourced::assumed(REGIONAL_CLUSTER_ZONE_COUNT, "a regional GKE cluster has three zones by default")
+        }
         (None, None) => Sourced::assumed(1, "the input does not say whether the GKE cluster is regional"),
     }
 }
 
 fn read_blue_green_settings(pool: &mut NodePool, resource: Resource<'_>) {
-    let setting = |key: &str| resource.attribute(&format!("{BLUE_GREEN}.{key}"));
+    let setting = |key: &str| resource.attribute(&format!("{BLUE_GREEN_SETTINGS_PATH}.{key}"));
     pool.add_upgrade_tool_setting("node_pool_soak_duration", setting("node_pool_soak_duration"), toml_duration);
     if setting("autoscaled_rollout_policy").is_some() {
         let reason = "an autoscaled blue-green upgrade is simulated as a standard one, which drains in batches";
-        pool.lost.push(resource.unsupported_field("rolling update setting `autoscaled_rollout_policy`", reason));
+        pool.unsupported_fields
+            .push(resource.unsupported_field("rolling update setting `autoscaled_rollout_policy`", reason));
     }
     let Some(policy) = setting("standard_rollout_policy").and_then(|list| list.list_items().next()) else { return };
     let percent = |at: YamlRef<'_>| {
         let share = at.text()?.parse::<f64>().ok().filter(|share| *share <= 1.0)?;
         Some(toml_string(&format!("{}%", (share * 100.0).round().max(1.0))))
     };
-    // A state has 0 for the one of the two batch sizes that is not set.
+    // Terraform state stores 0 for whichever of the two batch size settings is unset.
     let size = |key: &str| policy.field(key).filter(|at| is_positive_number(*at));
     match size("batch_percentage") {
         Some(share) => pool.add_upgrade_tool_setting("batch", Some(share), percent),

@@ -12,14 +12,17 @@ use crate::import::kinds::Kind;
 use crate::import::naming::UniqueNameAllocator;
 use crate::import::objects::Object;
 use crate::import::tables::{Sourced, UnsupportedField};
-use crate::import::terraform::{AKS_CLUSTER, AKS_NODE_POOL, EKS_CLUSTER, EKS_NODE_GROUP, GKE_CLUSTER, GKE_NODE_POOL};
+use crate::import::terraform::{
+    AKS_CLUSTER_TF_TYPE, AKS_NODE_POOL_TF_TYPE, EKS_CLUSTER_TF_TYPE, EKS_NODE_GROUP_TF_TYPE, GKE_CLUSTER_TF_TYPE,
+    GKE_NODE_POOL_TF_TYPE,
+};
 use crate::import::tree::YamlRef;
 use crate::import::versions::parse_version_and_has_patch;
 
 /// The most zones that a `[[node_pool]]` accepts.
 const MAX_ZONES: u32 = 100;
 /// The largest `max_pods` that a `[[node_pool]]` accepts.
-const MAX_PODS: u32 = 10_000;
+const MAX_PODS_PER_NODE_LIMIT: u32 = 10_000;
 
 /// A cluster or node pool of a Terraform state or plan. Its attributes are named by dotted paths.
 #[derive(Clone, Copy)]
@@ -27,7 +30,7 @@ struct Resource<'a>(Object<'a>);
 
 impl<'a> Resource<'a> {
     fn attribute(self, path: &str) -> Option<YamlRef<'a>> {
-        self.0.at.field("values")?.field(path)
+        self.0.yaml.field("values")?.field(path)
     }
 
     fn text_at(self, path: &str) -> Option<&'a str> {
@@ -56,11 +59,11 @@ impl<'a> Resource<'a> {
     }
 
     fn with_source_location<T>(self, value: T) -> Sourced<T> {
-        Sourced::from_input(value, self.0.at.location())
+        Sourced::from_input(value, self.0.yaml.location())
     }
 
     fn max_pods(self, path: &str) -> Option<Sourced<u32>> {
-        self.positive_u32_at(path).map(|count| self.with_source_location(count.min(MAX_PODS)))
+        self.positive_u32_at(path).map(|count| self.with_source_location(count.min(MAX_PODS_PER_NODE_LIMIT)))
     }
 
     /// The Terraform attribute at `path` or, if it is sensitive or not known yet, the resource's own Terraform name.
@@ -69,7 +72,7 @@ impl<'a> Resource<'a> {
     }
 
     fn unsupported_field(self, field: &str, reason: &str) -> UnsupportedField {
-        UnsupportedField { field: field.to_owned(), reason: reason.to_owned(), spot: self.0.at.location() }
+        UnsupportedField { field: field.to_owned(), reason: reason.to_owned(), location: self.0.yaml.location() }
     }
 
     fn unsupported_spot_field(self) -> UnsupportedField {
@@ -103,7 +106,8 @@ impl<'a> Resource<'a> {
         pool.count = size.count.or(size.min.filter(|min| *min > 0)).map(|count| self.with_source_location(count));
         if let Some(max) = size.max.filter(|max| *max > size.min.unwrap_or(0)) {
             let (min, count) = (size.min.unwrap_or(0).max(1), size.count.filter(|count| *count > 0));
-            pool.range = Some((min.min(count.unwrap_or(min)), max.max(count.unwrap_or(max)), self.0.at.location()));
+            pool.autoscaling_range =
+                Some((min.min(count.unwrap_or(min)), max.max(count.unwrap_or(max)), self.0.yaml.location()));
         }
     }
 }
@@ -116,18 +120,18 @@ struct PoolSize {
     max: Option<u32>,
 }
 
-/// The state in which one provider's node pools are read.
+/// The working state for reading one cloud provider's node pools from Terraform resources.
 struct NodePoolReader<'a> {
-    /// The cluster's resource. A state may have only node pools.
-    definition: Option<Resource<'a>>,
+    /// The cluster's Terraform resource. `None` if the Terraform state has only node pools.
+    cluster_resource: Option<Resource<'a>>,
     cluster: Cluster,
     names: UniqueNameAllocator,
 }
 
 impl NodePoolReader<'_> {
     fn new_pool(&mut self, resource: Resource<'_>, group: &str, upgrade_tool: &'static str) -> NodePool {
-        let upgrade_tool = UpgradeTool { name: resource.with_source_location(upgrade_tool), rows: Vec::new() };
-        NodePool::from_definition(group, resource.0.at.location(), upgrade_tool, &mut self.names)
+        let upgrade_tool = UpgradeTool { name: resource.with_source_location(upgrade_tool), setting_lines: Vec::new() };
+        NodePool::from_definition(group, resource.0.yaml.location(), upgrade_tool, &mut self.names)
     }
 }
 
@@ -135,21 +139,21 @@ pub(super) fn read_terraform_cluster(objects: &[Object<'_>]) -> Cluster {
     let definition = objects.iter().find(|object| object.kind == Kind::TerraformCluster).copied().map(Resource);
     let is_ours = |pool: &&Object<'_>| {
         let cluster = definition.map(|it| it.0.name);
-        pool.kind == Kind::TerraformPool && pool.at.text_at("cluster").is_none_or(|own| Some(own) == cluster)
+        pool.kind == Kind::TerraformPool && pool.yaml.text_at("cluster").is_none_or(|own| Some(own) == cluster)
     };
     let pools: Vec<Resource<'_>> = objects.iter().filter(is_ours).copied().map(Resource).collect();
     let names = UniqueNameAllocator::with_reserved(super::nodes::RESERVED_POOL_NAMES);
-    let mut reader = NodePoolReader { definition, cluster: Cluster::default(), names };
+    let mut reader = NodePoolReader { cluster_resource: definition, cluster: Cluster::default(), names };
     for resource in pools.iter().copied() {
-        let pool = match resource.0.word {
-            EKS_NODE_GROUP => eks::read_node_group(&mut reader, resource),
-            GKE_NODE_POOL => gke::read_node_pool(&mut reader, resource),
-            AKS_NODE_POOL => aks::read_node_pool(&mut reader, resource),
+        let pool = match resource.0.kind_name {
+            EKS_NODE_GROUP_TF_TYPE => eks::read_node_group(&mut reader, resource),
+            GKE_NODE_POOL_TF_TYPE => gke::read_node_pool(&mut reader, resource),
+            AKS_NODE_POOL_TF_TYPE => aks::read_node_pool(&mut reader, resource),
             _ => continue,
         };
         if pool.count.as_ref().is_some_and(|count| count.value == 0) {
             let reason = format!("node pool {} has no nodes, so the scenario leaves it out", pool.name);
-            reader.cluster.lost.push(resource.unsupported_field("node pool", &reason));
+            reader.cluster.unsupported_fields.push(resource.unsupported_field("node pool", &reason));
         } else {
             reader.cluster.pools.push(pool);
         }
@@ -158,23 +162,23 @@ pub(super) fn read_terraform_cluster(objects: &[Object<'_>]) -> Cluster {
     cluster.strategy = strategy_of_largest_pool(&cluster.pools);
     if let Some(resource) = definition {
         cluster.name = Some(resource.with_source_location(resource.name_or_address_suffix("name").to_owned()));
-        match resource.0.word {
-            EKS_CLUSTER => eks::read_cluster(&mut cluster, resource),
-            GKE_CLUSTER => gke::read_cluster(&mut cluster, resource),
-            AKS_CLUSTER => aks::read_cluster(&mut cluster, resource),
+        match resource.0.kind_name {
+            EKS_CLUSTER_TF_TYPE => eks::read_managed_cluster(&mut cluster, resource),
+            GKE_CLUSTER_TF_TYPE => gke::read_managed_cluster(&mut cluster, resource),
+            AKS_CLUSTER_TF_TYPE => aks::read_managed_cluster(&mut cluster, resource),
             _ => {}
         }
     }
     let versions = |key: &'static str| {
         let version = move |it: &Resource<'_>| {
-            parse_version_and_has_patch(it.0.at.text_at(key)?)
+            parse_version_and_has_patch(it.0.yaml.text_at(key)?)
                 .map(|(version, has_patch)| (it.with_source_location(version), has_patch))
         };
         definition.iter().chain(&pools).filter_map(version)
     };
-    // A version without a patch number stands for the patch release that another resource names.
+    // Pick the oldest minor version, preferring a resource that also gives the patch number.
     let oldest = versions("version").min_by_key(|(it, has_patch)| (it.value.minor, !has_patch, it.value));
     cluster.version = oldest.map(|(version, _)| version);
-    cluster.target = versions("target").map(|(version, _)| version).max_by_key(|version| version.value);
+    cluster.target_version = versions("target").map(|(version, _)| version).max_by_key(|version| version.value);
     cluster
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 use super::row::VariantRuns;
-use crate::base::CollectMap;
+use crate::base::CollectBTreeMap;
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Sources, Table, Value, ValueKind, parse};
 use crate::scenario::{self, Scenario};
@@ -20,9 +20,9 @@ const DISTRIBUTION_KEYS: [&str; 4] = ["fixed", "uniform", "exponential", "lognor
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum DifferenceKind {
-    /// The scenario does not set it, and its default depends on the strategy.
+    /// The scenario does not specify the setting, and the setting's default depends on the strategy.
     Default,
-    /// Some variants' strategies do not use it.
+    /// The strategies of some variants ignore the setting.
     Ignored,
 }
 
@@ -43,12 +43,13 @@ pub struct SettingDifference {
 /// Setting values by dotted path.
 type SettingsByPath = BTreeMap<String, String>;
 
-/// The ignored settings and then the differing defaults, each in the order of their keys.
+/// Lists the settings that differ between variants although the user did not vary them: first those that a strategy
+/// ignores, then those whose defaults differ, each sorted by key.
 pub(super) fn unintended_differences(variants: &[VariantRuns<'_>]) -> Vec<SettingDifference> {
     let mut ignored: BTreeMap<&str, Vec<Option<String>>> = BTreeMap::new();
     for (index, it) in variants.iter().enumerate() {
         let version = it.skips_upgrade.then_some("cluster.version.to");
-        for key in it.cell.ignored.iter().map(String::as_str).chain(version) {
+        for key in it.grid_cell.ignored.iter().map(String::as_str).chain(version) {
             ignored.entry(key).or_insert_with(|| vec![None; variants.len()])[index] = Some("ignored".to_owned());
         }
     }
@@ -69,7 +70,7 @@ fn differing_defaults(variants: &[VariantRuns<'_>]) -> BTreeMap<String, Vec<Opti
     if plans().map(|plan| plan.strategy.name()).collect::<BTreeSet<_>>().len() < 2 {
         return BTreeMap::new();
     }
-    // For each path: its distinct default values, and all its distinct values.
+    // For each setting path: the distinct values that variants get by default, and the distinct values overall.
     let mut seen: BTreeMap<String, (BTreeSet<String>, BTreeSet<String>)> = BTreeMap::new();
     for plan in plans() {
         let given = infrastructure_settings(&plan.table);
@@ -121,7 +122,7 @@ fn effective_settings(plan: &Scenario) -> SettingsByPath {
     let mut sources = Sources::new();
     let id = sources.add("", scenario::resolved(plan));
     let mut settings = infrastructure_settings(&parse(&sources, id, &Diagnostics::new()));
-    // The resolved scenario omits these settings because they depend on the strategy.
+    // The resolved scenario omits the settings below because they depend on the strategy, so add them here.
     let plane = &plan.spec.control_plane;
     let mut set = |path: &str, value: String| drop(settings.insert(path.to_owned(), value));
     set("cluster.control_plane.managed", plane.managed.to_string());
@@ -168,7 +169,8 @@ fn unquoted(value: &Value) -> String {
     printed_value(value).replace('"', "")
 }
 
-/// Each distinct value with the strategies that have it, or with the variants if a strategy has several values.
+/// Describes a setting's distinct values, each with the strategies that use it. Names variants instead if one strategy
+/// has several values.
 fn describe_difference(kind: DifferenceKind, variants: &[VariantRuns<'_>], values: &[Option<String>]) -> String {
     let mut by_strategy: BTreeMap<&str, BTreeSet<&Option<String>>> = BTreeMap::new();
     for (it, value) in variants.iter().zip(values) {

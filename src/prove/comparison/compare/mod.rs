@@ -15,7 +15,7 @@ use self::row::VariantRuns;
 pub use self::row::{FinalState, Row, Spread};
 use super::drawn::Drawn;
 use super::ranking::{self, Difference, NoWinner, Tie};
-use crate::base::ColdSort;
+use crate::base::DynSort;
 use crate::prove::assess::risk::FailureRate;
 use crate::prove::explore::alike::Part;
 use crate::prove::explore::search::ENUMERATED_SEED;
@@ -41,7 +41,7 @@ pub struct Variant {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Comparison {
-    /// Version of this format.
+    /// The version of the comparison's JSON format.
     pub schema: u32,
     /// The scenario before it was varied.
     pub scenario: ScenarioId,
@@ -58,7 +58,7 @@ pub struct Comparison {
     pub no_winner: Option<NoWinner>,
     /// The criterion that ranks the second row behind the first. `None` if all criteria are equal.
     pub lead: Option<Difference>,
-    /// What was varied. Empty if the variants were not built as a grid.
+    /// The settings that the comparison varies. Empty if the variants were not built as a grid.
     pub factors: Vec<Factor>,
     /// The overrides that apply to all variants (`--set`).
     pub settings: Vec<String>,
@@ -93,7 +93,7 @@ pub struct Comparison {
     /// The words of the command that reproduces the comparison, for reports. Empty unless the caller sets it.
     #[serde(skip)]
     pub command: Vec<String>,
-    /// The scenario's `about`.
+    /// The scenario's description, from its `about` key.
     #[serde(skip)]
     pub about: String,
 }
@@ -126,7 +126,7 @@ pub struct Pair {
 }
 
 /// The number of seeds that are simulated before their results are saved, so that an interrupted comparison can resume.
-const SEEDS_PER_ROUND: usize = 64;
+const SEEDS_PER_SAVED_BATCH: usize = 64;
 
 /// Simulates every variant on the seeds from 1, except for the runs that the journal has, and ranks the variants.
 ///
@@ -177,9 +177,9 @@ pub fn compare_risks(
     let undescribed = Cell::default();
     let runs_of = |(index, (variant, runs))| VariantRuns {
         variant,
-        cell: grid.cells.get(index).unwrap_or(&undescribed),
+        grid_cell: grid.cells.get(index).unwrap_or(&undescribed),
         runs: Vec::as_slice(runs),
-        fired_elsewhere: &fired,
+        faults_fired_in_any_variant: &fired,
         skips_upgrade: any_upgrades && variant.plan.strategy.entry.target == Target::Ignored,
     };
     let inputs: Vec<VariantRuns<'_>> = variants.iter().zip(&all_runs).enumerate().map(runs_of).collect();
@@ -191,7 +191,7 @@ pub fn compare_risks(
             row.risk = risk::measure_single_fault_risk(variant, options, runner.work_for_nested_search())?;
         }
     }
-    let ranking = ranking::rank(&mut rows, confidence, risk.is_some());
+    let ranking = ranking::rank_variants(&mut rows, confidence, risk.is_some());
     let (plan, simulated) =
         match rows.first().and_then(|row| Some((row, inputs.iter().find(|it| it.is_same_variant_as(row))?))) {
             Some((row, it)) => (&it.variant.plan, if row.refuted == 0 { Verdict::Holds } else { Verdict::Refuted }),
@@ -212,7 +212,7 @@ pub fn compare_risks(
         confidence,
         winner: rows.first().filter(|_| ranking.no_winner.is_none()).map(|row| row.name.clone()),
         no_winner: ranking.no_winner,
-        lead: ranking.lead,
+        lead: ranking.lead_over_second,
         factors: grid.factors.clone(),
         settings: Vec::new(),
         failure_rate: risk.map(|options| options.failure_rate),
@@ -239,7 +239,7 @@ fn changes_kubernetes_version(plan: &Scenario) -> bool {
 /// # Errors
 /// If a run could not finish.
 pub fn draw_part(variants: &[Variant], seeds: u64, part: Part, work: &mut Work<'_>) -> Result<u64, Failed> {
-    let own: Vec<u64> = (1..=seeds).filter(|seed| part.contains_seed(*seed)).collect();
+    let own: Vec<u64> = (1..=seeds).filter(|seed| part.shard_contains_seed(*seed)).collect();
     let (_, variants) = &review_variant_assumptions(variants, work.stop)?;
     let all_runs = simulate_variants_on_seeds(variants, &own, &mut BatchRunner::new(work)?)?;
     Ok(all_runs.iter().map(|runs| runs.len() as u64).sum())
@@ -253,7 +253,7 @@ fn review_variant_assumptions(
 ) -> Result<(AssumptionReview, Vec<Variant>), Failed> {
     // The order in which the variants were given must not affect the result.
     let mut plans: Vec<&Scenario> = variants.iter().map(|variant| &variant.plan).collect();
-    plans.cold_sort_by_key(|&plan| &plan.hash);
+    plans.dyn_sort_by_key(|&plan| &plan.hash);
     let mut review = AssumptionReview::keeping_assumed_values(ENUMERATED_SEED);
     for plan in plans {
         review =
@@ -270,11 +270,11 @@ fn review_variant_assumptions(
 
 /// One variant and seed to simulate.
 struct PendingRun {
-    variant: usize,
+    variant_index: usize,
     seed: u64,
     /// The name under which the run's result is stored, such as `2/17` for seed 17 of the second variant.
-    name: String,
-    known: Option<Drawn>,
+    storage_key: String,
+    stored_result: Option<Drawn>,
 }
 
 /// Each variant's runs on these seeds. Reuses the runs that the journal has, and stores new runs there.
@@ -287,22 +287,22 @@ fn simulate_variants_on_seeds(
     let total = (seeds.len() * variants.len()) as u64;
     let stage = format!("simulating {} variants", variants.len());
     let mut all_runs: Vec<Vec<Drawn>> = vec![Vec::new(); variants.len()];
-    for round in seeds.chunks(SEEDS_PER_ROUND) {
+    for round in seeds.chunks(SEEDS_PER_SAVED_BATCH) {
         runner.report_progress(&stage, all_runs.iter().map(|runs| runs.len() as u64).sum(), total);
         let job = |(variant, seed): (usize, u64)| {
             let name = format!("{}/{seed}", variant + 1);
-            PendingRun { variant, seed, known: runner.stored_run(&name), name }
+            PendingRun { variant_index: variant, seed, stored_result: runner.stored_run(&name), storage_key: name }
         };
         let due = (0..variants.len()).flat_map(|variant| round.iter().map(move |seed| (variant, *seed)));
         let jobs: Vec<PendingRun> = due.map(job).collect();
-        let runs = runner.map_parallel(&jobs, |job| match &job.known {
+        let runs = runner.map_parallel(&jobs, |job| match &job.stored_result {
             Some(run) => Ok(run.clone()),
             None => {
                 let watch = Watch { stop: Some(stop), ..Watch::default() };
                 catch_run_failure(job.seed, Vec::new, || {
-                    sim::run_for_needed_results(
+                    sim::run_with_detail_level(
                         OutcomeDetailLevel::Totals,
-                        &variants[job.variant].plan,
+                        &variants[job.variant_index].plan,
                         job.seed,
                         watch,
                     )
@@ -312,8 +312,8 @@ fn simulate_variants_on_seeds(
         });
         for (job, run) in jobs.iter().zip(runs) {
             let run = run?;
-            runner.store_run(&job.name, &run)?;
-            all_runs[job.variant].push(run);
+            runner.store_run(&job.storage_key, &run)?;
+            all_runs[job.variant_index].push(run);
         }
     }
     Ok(all_runs)

@@ -51,7 +51,7 @@ pub(super) fn measure_single_fault_risk(
         &ask,
         Manner::default(),
         FaultSampleScreening::Disabled,
-        AnalysisDepth::Windows,
+        AnalysisDepth::VulnerableWindows,
         &mut work,
     )?;
     risks.assume(options.failure_rate);

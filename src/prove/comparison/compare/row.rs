@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 use serde::Serialize;
 
 use super::{Variant, VariantRisk};
-use crate::base::{ColdSort, CollectMap, Ratio};
+use crate::base::{CollectBTreeMap, DynSort, Ratio};
 use crate::prove::comparison::drawn::{Drawn, Ending, to_seconds};
 use crate::prove::comparison::sweep::Sweep;
 use crate::prove::explain;
@@ -23,14 +23,14 @@ const P95: Ratio = Ratio::from_ppm(950_000);
 /// The number of upgrade phases that the explanation of a variant's result names.
 const MAX_LISTED_PHASES: usize = 3;
 
-/// The distribution of a figure over seeds.
+/// The distribution of a metric over seeds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
 pub struct Spread {
-    /// The median.
+    /// The median of the metric over all seeds.
     pub median: f64,
-    /// The 5th percentile.
+    /// The 5th percentile of the metric over all seeds.
     pub low: f64,
-    /// The 95th percentile.
+    /// The 95th percentile of the metric over all seeds.
     pub high: f64,
 }
 
@@ -102,7 +102,8 @@ pub struct Row {
     pub final_state: Option<FinalState>,
     /// Histograms of the variant's runs.
     pub sweep: Sweep,
-    /// Whether no other variant is at least as good in both time at risk and duration, and better in one.
+    /// Whether the variant is on the Pareto front: no other variant is at least as good in both time at risk and
+    /// duration, and better in one.
     pub front: bool,
     /// Lines that explain the first refuted seed, or else name the longest upgrade phases.
     pub mechanism: Vec<String>,
@@ -127,7 +128,7 @@ pub struct FinalState {
     pub ending: Ending,
     /// The time from the start of the upgrade until its last progress, in seconds.
     pub after_s: f64,
-    /// The error or blocking condition.
+    /// The error with which the upgrade failed, or the condition that blocks it.
     pub blocker: Option<String>,
     /// Whether the upgrade tool rolled back.
     pub rolled_back: bool,
@@ -157,10 +158,10 @@ impl Row {
 /// One variant with its runs.
 pub(super) struct VariantRuns<'a> {
     pub(super) variant: &'a Variant,
-    pub(super) cell: &'a Cell,
+    pub(super) grid_cell: &'a Cell,
     pub(super) runs: &'a [Drawn],
     /// The faults that fired during the upgrade in any run of any variant.
-    pub(super) fired_elsewhere: &'a BTreeSet<&'a str>,
+    pub(super) faults_fired_in_any_variant: &'a BTreeSet<&'a str>,
     pub(super) skips_upgrade: bool,
 }
 
@@ -182,11 +183,11 @@ impl VariantRuns<'_> {
         runs.iter().for_each(|run| sweep.add(run.point));
         Ok(Row {
             name: name.clone(),
-            label: if self.cell.label.is_empty() { name.clone() } else { self.cell.label.clone() },
+            label: if self.grid_cell.label.is_empty() { name.clone() } else { self.grid_cell.label.clone() },
             strategy: plan.strategy.name().to_owned(),
             hash: plan.hash.clone(),
-            settings: self.cell.settings.clone(),
-            warnings: self.cell.warnings.clone(),
+            settings: self.grid_cell.settings.clone(),
+            warnings: self.grid_cell.warnings.clone(),
             holds: count(|run| run.holds),
             refuted: count(|run| run.refuted),
             violations: sum_by_key(runs.iter().flat_map(|run| &run.violated).map(|name| (name.clone(), 1))),
@@ -198,7 +199,7 @@ impl VariantRuns<'_> {
             lost: percentiles(runs.iter().map(|run| run.lost), |lost| lost as f64),
             exposed_s: percentiles(runs.iter().map(|run| run.exposed), to_seconds),
             seconds: percentiles(runs.iter().filter_map(|run| run.duration), to_seconds),
-            maintenance_windows: self.maintenance_windows(),
+            maintenance_windows: self.maintenance_windows_needed(),
             quorum_margin: runs.iter().map(|run| run.margin).min().flatten(),
             api_gap_s: runs.iter().map(|run| run.api_gap).max().map(to_seconds).filter(|_| !is_managed),
             moves_per_pod: mean(runs.iter().map(|run| run.moves).sum::<u64>() as f64) / pods.max(1) as f64,
@@ -214,7 +215,7 @@ impl VariantRuns<'_> {
             mechanism: self.explanation_lines(&by_cause, stop)?,
             by_cause,
             document: scenario::document(plan),
-            levels: self.cell.levels.clone(),
+            levels: self.grid_cell.levels.clone(),
             runs: runs.to_vec(),
         })
     }
@@ -224,13 +225,13 @@ impl VariantRuns<'_> {
     fn seed_counts_by_unfired_fault(&self) -> BTreeMap<String, u64> {
         let mut missed = Vec::new();
         for run in self.runs {
-            let late = run.late.iter().filter(|fault| self.fired_elsewhere.contains(fault.as_str()));
+            let late = run.late.iter().filter(|fault| self.faults_fired_in_any_variant.contains(fault.as_str()));
             missed.extend(run.unfired.iter().chain(late).cloned().collect::<BTreeSet<String>>());
         }
         sum_by_key(missed.into_iter().map(|fault| (fault, 1)))
     }
 
-    fn maintenance_windows(&self) -> Option<u64> {
+    fn maintenance_windows_needed(&self) -> Option<u64> {
         let completed = || self.runs.iter().filter(|run| run.is_completed());
         let used = sorted(completed().filter_map(|run| run.windows));
         // Use the nearest-rank percentile, because a fractional number of windows has no meaning.
@@ -270,7 +271,7 @@ impl VariantRuns<'_> {
         let is_upgraded = |count: &NodeCount| count.pool.as_ref().is_none_or(|pool| !untouched.contains(pool));
         Ok(Some(FinalState {
             seed,
-            ending: Ending::of(&outcome),
+            ending: Ending::from_outcome(&outcome),
             after_s: outcome.upgrade.seconds,
             blocker: outcome.upgrade.blocker,
             rolled_back: outcome.upgrade.rolled_back,
@@ -326,7 +327,7 @@ fn percentiles(values: impl Iterator<Item = u64>, convert: fn(u64) -> f64) -> Sp
 /// The `max_parts` largest parts, each with its percentage of the total.
 fn format_shares(mut parts: Vec<(&str, f64)>, max_parts: usize) -> String {
     let total = parts.iter().map(|(_, part)| part).sum::<f64>().max(f64::MIN_POSITIVE);
-    parts.cold_sort_by(|one, other| other.1.total_cmp(&one.1));
+    parts.dyn_sort_by(|one, other| other.1.total_cmp(&one.1));
     let shares = parts.iter().take(max_parts).map(|(name, part)| format!("{name} {:.0}%", part / total * 100.0));
     shares.collect::<Vec<_>>().join(", ")
 }

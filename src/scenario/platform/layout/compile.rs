@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::nodes::{Labels, ParsedNode, ParsedNodeGroup};
 use super::pods::{ParsedPodPlacement, ParsedTopologyTerm};
-use crate::base::{ColdSort, Id};
+use crate::base::{DynSort, Id};
 use crate::config::selector::{HOSTNAME_LABEL, NODE_NAME_FIELD, Selector, ZONE_LABEL};
 use crate::config::taint::{CONTROL_PLANE_TAINT_KEY, Taint, Toleration};
 use crate::config::{Diagnostics, Problem, code};
@@ -21,7 +21,7 @@ pub(in crate::scenario) struct ParsedLayout<'k> {
     pub(in crate::scenario) pools: Vec<&'k ParsedNodeGroup>,
     pub(in crate::scenario) apps: Vec<&'k ParsedPodPlacement>,
     pub(in crate::scenario) quotas: Vec<Quota>,
-    pub(in crate::scenario) allows_pending: bool,
+    pub(in crate::scenario) allows_pending_pods: bool,
     pub(in crate::scenario) controller_limits: ControllerLimits,
 }
 
@@ -41,8 +41,8 @@ pub(in crate::scenario) fn compile_cluster_layout(
     problems: &Diagnostics,
 ) -> ClusterLayout {
     let mut layout = ClusterLayout::default();
-    let is_given = parsed_layout.node_groups().any(|(_, group)| !group.lines.is_empty())
-        || parsed_layout.apps.iter().any(|app| !app.lines.is_empty());
+    let is_given = parsed_layout.node_groups().any(|(_, group)| !group.toml_lines.is_empty())
+        || parsed_layout.apps.iter().any(|app| !app.toml_lines.is_empty());
     if is_given {
         let mut compiler = LayoutCompiler::new(&parsed_layout, spec, problems);
         let mut groups = parsed_layout
@@ -54,8 +54,8 @@ pub(in crate::scenario) fn compile_cluster_layout(
         layout.pools = groups.collect();
         layout.apps = compiler.compile_workload_layouts(&parsed_layout.apps);
     }
-    layout.control_plane.hidden = parsed_layout.hides_control_plane;
-    (layout.quotas, layout.allows_pending) = (parsed_layout.quotas, parsed_layout.allows_pending);
+    layout.control_plane.hidden_from_scheduler = parsed_layout.hides_control_plane;
+    (layout.quotas, layout.allows_pending) = (parsed_layout.quotas, parsed_layout.allows_pending_pods);
     layout.controller_limits = parsed_layout.controller_limits;
     if is_given || parsed_layout.hides_control_plane {
         update_spec_from_layout(spec, &layout);
@@ -69,7 +69,7 @@ fn update_spec_from_layout(spec: &mut Spec, layout: &ClusterLayout) {
     let zones = layout.pools.iter().flat_map(|pool| &pool.nodes).map(|node| node.zone.0 + 1).max().unwrap_or(0);
     let nodes_of = |app: AppId| {
         let sites = groups().flat_map(|pool| layout.initial_node_locations(spec, pool));
-        (app, sites.filter(|site| layout.node_allows(spec, app, *site)).count() as u32)
+        (app, sites.filter(|site| layout.node_allows_workload(spec, app, *site)).count() as u32)
     };
     let daemons: Vec<_> = spec.apps.ids().filter(|app| spec.apps[*app].is_daemon()).map(nodes_of).collect();
     for (app, nodes) in daemons {
@@ -128,7 +128,7 @@ impl<'k> LayoutCompiler<'k> {
         }
         let implied = (pool.is_none() && !plane.schedulable).then(|| Taint::new(CONTROL_PLANE_TAINT_KEY, "NoSchedule"));
         let taints = parsed_group.taints.clone().unwrap_or_else(|| implied.into_iter().collect());
-        let (capacity, first_node) = (Capacity::of_group(self.spec, pool), self.next_node);
+        let (capacity, first_node) = (Capacity::of_node_group(self.spec, pool), self.next_node);
         self.next_node = first_node.saturating_add(count);
         let (mut nodes, mut labels) = (Vec::new(), Vec::new());
         for (slot, node) in (0..count).zip(&parsed_group.nodes) {
@@ -154,7 +154,12 @@ impl<'k> LayoutCompiler<'k> {
             let labels = self.labels_for_new_node(parsed_group, zone, &labels);
             (zone, self.compile_node_profile(&labels, &taints, capacity))
         };
-        NodeGroupLayout { first_node, zones: zones.into_iter().map(&mut launched).collect(), nodes, hidden: false }
+        NodeGroupLayout {
+            first_node,
+            zones: zones.into_iter().map(&mut launched).collect(),
+            nodes,
+            hidden_from_scheduler: false,
+        }
     }
 
     fn register_node_name(&mut self, node: &'k ParsedNode, id: NodeId) {
@@ -192,7 +197,11 @@ impl<'k> LayoutCompiler<'k> {
             labels.get(*key).map(|value| *known.entry(value.clone()).or_insert(next))
         };
         let domains = self.topologies.iter_mut().map(domain).collect();
-        NodeProfile { capacity, domains, access: self.classes.iter().map(access).collect() }
+        NodeProfile {
+            capacity,
+            topology_domains: domains,
+            eligibility_by_class: self.classes.iter().map(access).collect(),
+        }
     }
 
     fn compile_workload_layouts(&self, placements: &[&'k ParsedPodPlacement]) -> Vec<WorkloadLayout> {
@@ -218,7 +227,7 @@ impl<'k> LayoutCompiler<'k> {
                 }
             }
             let counted = rules.affinity.iter().map(|term| &term.apps).chain(rules.spreads.iter().map(|it| &it.apps));
-            counted.flatten().for_each(|other| apps[other.index()].is_awaited = true);
+            counted.flatten().for_each(|other| apps[other.index()].may_unblock_pending_pods = true);
         }
         apps
     }
@@ -252,7 +261,7 @@ impl<'k> LayoutCompiler<'k> {
         };
         let tolerates = |key: &str, effect: &str| Taint::new(key, effect).allows_scheduling(&placement.tolerations);
         WorkloadLayout {
-            class: self.classes.binary_search(&selectors_and_tolerations(placement)).unwrap_or_default(),
+            eligibility_class: self.classes.binary_search(&selectors_and_tolerations(placement)).unwrap_or_default(),
             tolerates_cordon: tolerates("node.kubernetes.io/unschedulable", "NoSchedule"),
             tolerates_not_ready: tolerates("node.kubernetes.io/not-ready", "NoSchedule"),
             tolerates_unreachable: tolerates("node.kubernetes.io/unreachable", "NoExecute"),
@@ -260,7 +269,7 @@ impl<'k> LayoutCompiler<'k> {
             do_not_disrupt: placement.do_not_disrupt,
             safe_to_evict: placement.safe_to_evict,
             rules,
-            is_awaited: false,
+            may_unblock_pending_pods: false,
             pods: self.compile_initial_pods(id, placement),
         }
     }
@@ -269,10 +278,10 @@ impl<'k> LayoutCompiler<'k> {
         let app = &self.spec.apps[id];
         if app.is_daemon() && !placement.pods.is_empty() {
             let message = format!("DaemonSet `{}` cannot list `pods`: it has one on each node it may run on", app.name);
-            self.problems.report(Problem::error(code::VALUE, message, placement.pods_place));
+            self.problems.report(Problem::error(code::VALUE, message, placement.pods_location));
         } else if placement.pods.len() > app.replicas as usize {
             let message = format!("`{}` lists more `pods` than `replicas`; the rest are not created", app.name);
-            self.problems.report(Problem::warning(code::VALUE, message, placement.pods_place));
+            self.problems.report(Problem::warning(code::VALUE, message, placement.pods_location));
         }
         let mut pods: Vec<InitialPod> = (placement.pods.iter().take(app.replicas as usize))
             .map(|pod| {
@@ -281,7 +290,7 @@ impl<'k> LayoutCompiler<'k> {
             })
             .collect();
         if !app.is_stateful() {
-            pods.cold_sort_by_key(|pod| pod.health == PodHealth::Ready);
+            pods.dyn_sort_by_key(|pod| pod.health == PodHealth::Ready);
         }
         pods
     }

@@ -25,13 +25,13 @@ use crate::config::{Diagnostics, Item, Place, Problem, Reader, code, nearest};
 /// Reads optional keys and remembers those that the scenario sets, for the resolved scenario.
 struct KeyRecordingReader<'r, 'a> {
     reader: &'r mut Reader<'a>,
-    lines: Vec<String>,
+    toml_lines: Vec<String>,
 }
 
 impl<'a> KeyRecordingReader<'_, 'a> {
     fn read_and_record_toml_line(&mut self, key: &'static str) -> Item<'a> {
         let item = self.reader.optional(key);
-        self.lines.extend(item.value().map(|value| format!("{key} = {}", printed_value(value))));
+        self.toml_lines.extend(item.value().map(|value| format!("{key} = {}", printed_value(value))));
         item
     }
 }

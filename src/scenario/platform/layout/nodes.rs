@@ -7,10 +7,10 @@ use crate::base::Version;
 use crate::config::taint::Taint;
 use crate::config::{Item, Reader, Resource, ValueKind};
 
-/// The largest allocatable resources of one node, as for a node pool: millicores, MiB and pods.
-pub(super) const CPU_MAX: u64 = 1_000_000;
-pub(super) const MEMORY_MAX: u64 = 100_000_000;
-pub(super) const PODS_MAX: u32 = 10_000;
+/// The upper limits of one node's allocatable CPU (millicores), memory (MiB) and pods, the same as for a node pool.
+pub(super) const MAX_NODE_CPU_MILLICORES: u64 = 1_000_000;
+pub(super) const MAX_NODE_MEMORY_MIB: u64 = 100_000_000;
+pub(super) const MAX_PODS_PER_NODE: u32 = 10_000;
 
 pub(super) type Labels = BTreeMap<String, String>;
 
@@ -22,7 +22,7 @@ pub(in crate::scenario) struct ParsedNodeGroup {
     pub(super) taints: Option<Vec<Taint>>,
     pub(super) nodes: Vec<ParsedNode>,
     /// The keys that the scenario sets, as lines of TOML.
-    pub(in crate::scenario) lines: Vec<String>,
+    pub(in crate::scenario) toml_lines: Vec<String>,
 }
 
 /// One node, as listed in the `nodes` key of a node pool or the control plane.
@@ -42,7 +42,7 @@ pub(super) struct ParsedNode {
 
 impl ParsedNodeGroup {
     pub(in crate::scenario) fn read(reader: &mut Reader<'_>) -> ParsedNodeGroup {
-        let mut keys = KeyRecordingReader { reader, lines: Vec::new() };
+        let mut keys = KeyRecordingReader { reader, toml_lines: Vec::new() };
         let labels = read_labels(&keys.read_and_record_toml_line("labels"));
         let taints = Some(keys.read_and_record_toml_line("taints"))
             .filter(Item::is_given)
@@ -55,7 +55,7 @@ impl ParsedNodeGroup {
             Some(_) | None => Some(listed.tables()),
         };
         let nodes = tables.into_iter().flatten().filter_map(read_node).collect();
-        ParsedNodeGroup { labels, taints, nodes, lines: keys.lines }
+        ParsedNodeGroup { labels, taints, nodes, toml_lines: keys.toml_lines }
     }
 }
 
@@ -68,9 +68,10 @@ fn read_node(mut reader: Reader<'_>) -> Option<ParsedNode> {
     let name = NameReference::read(&reader.required("name"));
     let zone = reader.optional("zone").string().map(str::to_owned);
     let (labels, taints) = (read_labels(&reader.optional("labels")), parse_string_or_array(&reader.optional("taints")));
-    let cpu = reader.optional("cpu").resource(Resource::Cpu, 0..=CPU_MAX, 0).map(|cpu| cpu as u32);
-    let memory = reader.optional("memory").resource(Resource::Memory, 0..=MEMORY_MAX, 0).map(|memory| memory as u32);
-    let max_pods = reader.optional("max_pods").u32(0..=PODS_MAX);
+    let cpu = reader.optional("cpu").resource(Resource::Cpu, 0..=MAX_NODE_CPU_MILLICORES, 0).map(|cpu| cpu as u32);
+    let memory =
+        reader.optional("memory").resource(Resource::Memory, 0..=MAX_NODE_MEMORY_MIB, 0).map(|memory| memory as u32);
+    let max_pods = reader.optional("max_pods").u32(0..=MAX_PODS_PER_NODE);
     let version = reader.optional("version").version();
     let cordoned = reader.optional("cordoned").bool().unwrap_or(false);
     let do_not_disrupt = reader.optional("do_not_disrupt").bool().unwrap_or(false);

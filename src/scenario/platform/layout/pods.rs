@@ -7,7 +7,7 @@ use crate::config::{Item, Place, Reader, code};
 use crate::world::spec::{DoNotDisrupt, PodHealth};
 
 /// The values of a pod's `state`. `None` is a pod that is not scheduled.
-pub(super) const STATES: [(&str, Option<PodHealth>); 4] = [
+pub(super) const POD_STATES_BY_NAME: [(&str, Option<PodHealth>); 4] = [
     ("ready", Some(PodHealth::Ready)),
     ("unready", Some(PodHealth::Unready)),
     ("not-starting", Some(PodHealth::NotStarting)),
@@ -15,7 +15,7 @@ pub(super) const STATES: [(&str, Option<PodHealth>); 4] = [
 ];
 
 /// The values of `node_taints_policy` and `node_affinity_policy`.
-pub(super) const POLICIES: [(&str, bool); 2] = [("Honor", true), ("Ignore", false)];
+pub(super) const NODE_INCLUSION_POLICIES: [(&str, bool); 2] = [("Honor", true), ("Ignore", false)];
 
 /// A workload's scheduling constraints and initial pods, with names not yet resolved.
 #[derive(Clone, Debug)]
@@ -31,9 +31,9 @@ pub(in crate::scenario) struct ParsedPodPlacement {
     pub(super) anti_affinity: Vec<ParsedTopologyTerm>,
     pub(super) spreads: Vec<ParsedSpreadConstraint>,
     pub(super) pods: Vec<ParsedInitialPod>,
-    pub(super) pods_place: Place,
+    pub(super) pods_location: Place,
     /// The keys that the scenario sets, as lines of TOML.
-    pub(in crate::scenario) lines: Vec<String>,
+    pub(in crate::scenario) toml_lines: Vec<String>,
 }
 
 /// The workloads that an affinity term or topology spread constraint counts, and its topology key.
@@ -63,7 +63,7 @@ pub(super) struct ParsedInitialPod {
 
 impl ParsedPodPlacement {
     pub(in crate::scenario) fn read(reader: &mut Reader<'_>) -> ParsedPodPlacement {
-        let mut keys = KeyRecordingReader { reader, lines: Vec::new() };
+        let mut keys = KeyRecordingReader { reader, toml_lines: Vec::new() };
         let terms = |item: Item<'_>| item.tables().into_iter().map(read_affinity_term_table).collect();
         let pods = keys.read_and_record_toml_line("pods");
         ParsedPodPlacement {
@@ -88,8 +88,8 @@ impl ParsedPodPlacement {
                 .map(read_spread_constraint)
                 .collect(),
             pods: pods.items().iter().filter_map(read_initial_pod).collect(),
-            pods_place: pods.place(),
-            lines: keys.lines,
+            pods_location: pods.place(),
+            toml_lines: keys.toml_lines,
         }
     }
 
@@ -120,8 +120,8 @@ fn read_spread_constraint(mut reader: Reader<'_>) -> ParsedSpreadConstraint {
         term: read_topology_term(&mut reader),
         max_skew: reader.optional("max_skew").u32(1..=u32::MAX).unwrap_or(1),
         min_domains: reader.optional("min_domains").u32(1..=u32::MAX).unwrap_or(1),
-        honors_taints: reader.optional("node_taints_policy").choice(&POLICIES).unwrap_or(false),
-        honors_affinity: reader.optional("node_affinity_policy").choice(&POLICIES).unwrap_or(true),
+        honors_taints: reader.optional("node_taints_policy").choice(&NODE_INCLUSION_POLICIES).unwrap_or(false),
+        honors_affinity: reader.optional("node_affinity_policy").choice(&NODE_INCLUSION_POLICIES).unwrap_or(true),
     };
     reader.finish();
     spread
@@ -133,7 +133,7 @@ fn read_initial_pod(item: &Item<'_>) -> Option<ParsedInitialPod> {
         return Some(ParsedInitialPod { node: NameReference::read(item), health: PodHealth::Ready, is_pending: false });
     }
     let mut reader = item.table()?;
-    let state = reader.optional("state").choice(&STATES).unwrap_or(Some(PodHealth::Ready));
+    let state = reader.optional("state").choice(&POD_STATES_BY_NAME).unwrap_or(Some(PodHealth::Ready));
     let node = reader.optional("node");
     if state.is_none() && node.is_given() {
         node.error(code::VALUE, "a pod with `state = \"pending\"` is not scheduled, so it cannot have a `node`");

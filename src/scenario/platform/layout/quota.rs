@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::NameReference;
-use crate::base::CollectMap;
+use crate::base::CollectBTreeMap;
 use crate::config::Item;
 use crate::config::printed::printed_value;
 use crate::scenario::context::ReadContext;
@@ -11,23 +11,26 @@ use crate::world::ids::AppId;
 use crate::world::spec::{Quota, Spec};
 
 /// The kinds of object that can reject new pods. The first is the default.
-pub(super) const KINDS: [&str; 2] = ["ResourceQuota", "LimitRange"];
+pub(super) const QUOTA_OBJECT_KINDS: [&str; 2] = ["ResourceQuota", "LimitRange"];
 
 /// Reads all `[[resource_quota]]` tables. Each has one hard limit, in any unit, and each workload's usage per pod.
 pub(in crate::scenario) fn read_quotas(ctx: &mut ReadContext<'_>, item: &Item<'_>, spec: &Spec) -> Vec<Quota> {
     let mut quotas = Vec::new();
     let apps: BTreeMap<&str, AppId> = spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect_map();
     for mut reader in item.tables() {
-        ctx.page.write_table_header("[[resource_quota]]");
+        ctx.resolved_toml.write_table_header("[[resource_quota]]");
         let [name, hard, per_pod] = ["name", "hard", "per_pod"].map(|key| {
             let item = reader.required(key);
             item.value()
                 .into_iter()
-                .for_each(|value| ctx.page.write_line(&format!("{key} = {}", printed_value(value))));
+                .for_each(|value| ctx.resolved_toml.write_line(&format!("{key} = {}", printed_value(value))));
             item
         });
-        let kind = reader.optional("kind").choice(&KINDS.map(|kind| (kind, kind))).unwrap_or(KINDS[0]);
-        ctx.page.write_line(&format!("kind = \"{kind}\""));
+        let kind = reader
+            .optional("kind")
+            .choice(&QUOTA_OBJECT_KINDS.map(|kind| (kind, kind)))
+            .unwrap_or(QUOTA_OBJECT_KINDS[0]);
+        ctx.resolved_toml.write_line(&format!("kind = \"{kind}\""));
         reader.finish();
         let per_pod = per_pod.entries().into_iter().filter_map(|(key, amount)| {
             let app =

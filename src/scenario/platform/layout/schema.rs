@@ -2,9 +2,9 @@
 
 use serde_json::{Value as Json, json};
 
-use super::nodes::{CPU_MAX, MEMORY_MAX, PODS_MAX};
-use super::pods::{POLICIES, STATES};
-use super::quota::KINDS;
+use super::nodes::{MAX_NODE_CPU_MILLICORES, MAX_NODE_MEMORY_MIB, MAX_PODS_PER_NODE};
+use super::pods::{NODE_INCLUSION_POLICIES, POD_STATES_BY_NAME};
+use super::quota::QUOTA_OBJECT_KINDS;
 use crate::scenario::context::{VERSION_PATTERN, closed_object_schema};
 
 fn string_or_array_schema(description: &str) -> Json {
@@ -27,10 +27,10 @@ pub(in crate::scenario) fn node_group_schema_properties() -> Vec<(&'static str, 
         "zone": { "type": "string", "description": "The node's topology.kubernetes.io/zone label." },
         "labels": labels_schema("Labels that the node has in addition to those of its group."),
         "taints": string_or_array_schema("Taints that the node has in addition to those of its group."),
-        "cpu": quantity(CPU_MAX, "The node's allocatable CPU, if it differs from its group's."),
-        "memory": quantity(MEMORY_MAX, "The node's allocatable memory, if it differs from its group's."),
+        "cpu": quantity(MAX_NODE_CPU_MILLICORES, "The node's allocatable CPU, if it differs from its group's."),
+        "memory": quantity(MAX_NODE_MEMORY_MIB, "The node's allocatable memory, if it differs from its group's."),
         "max_pods": {
-            "type": "integer", "minimum": 0, "maximum": PODS_MAX,
+            "type": "integer", "minimum": 0, "maximum": MAX_PODS_PER_NODE,
             "description": "The node's pod limit, if it differs from its group's.",
         },
         "version": {
@@ -61,7 +61,7 @@ pub(in crate::scenario) fn workload_schema_properties() -> Vec<(&'static str, Js
     let term = closed_object_schema(json!({ "apps": apps, "topology": topology }), &["apps", "topology"]);
     let count =
         |description: &str| json!({ "type": "integer", "minimum": 1, "default": 1, "description": description });
-    let policy = |default: &str, description: &str| json!({ "enum": POLICIES.map(|(name, _)| name), "default": default, "description": description });
+    let policy = |default: &str, description: &str| json!({ "enum": NODE_INCLUSION_POLICIES.map(|(name, _)| name), "default": default, "description": description });
     let spread = json!({
         "apps": apps,
         "topology": topology,
@@ -78,7 +78,7 @@ pub(in crate::scenario) fn workload_schema_properties() -> Vec<(&'static str, Js
                  A pending pod that the simulated scheduler could place is treated as not-starting.";
     let pod = json!({
         "node": { "type": "string", "description": "The pod's node. If omitted, the scheduler chooses one." },
-        "state": { "enum": STATES.map(|(name, _)| name), "default": "ready", "description": state },
+        "state": { "enum": POD_STATES_BY_NAME.map(|(name, _)| name), "default": "ready", "description": state },
     });
     let pod = json!({ "type": ["string", "object"], "properties": pod, "additionalProperties": false });
     let selector = "Label selectors in kubectl syntax, such as \"disk=ssd,arch in (amd64,arm64)\". A node must match \
@@ -128,7 +128,7 @@ pub(in crate::scenario) fn subnets_schema() -> Json {
     let subnet = json!({
         "name": { "type": "string", "description": "Name of the subnet, as shown in messages." },
         "addresses": {
-            "type": "integer", "minimum": 0, "maximum": super::subnet::MAX_ADDRESSES,
+            "type": "integer", "minimum": 0, "maximum": super::subnet::MAX_SUBNET_IP_ADDRESSES,
             "description": "IP addresses that the cluster's nodes can use. Subtract those that the cloud provider \
                 reserves or that anything else uses: a /24 in Azure or AWS has 251.",
         },
@@ -147,7 +147,7 @@ pub(in crate::scenario) fn resource_quota_schema() -> Json {
     let quota = json!({
         "name": { "type": "string", "description": "Name of the ResourceQuota and of its limited resource, as shown \
             in messages." },
-        "kind": { "enum": KINDS, "default": KINDS[0], "description": "The kind of object that sets the limit." },
+        "kind": { "enum": QUOTA_OBJECT_KINDS, "default": QUOTA_OBJECT_KINDS[0], "description": "The kind of object that sets the limit." },
         "hard": { "type": "integer", "minimum": 0, "description": "The ResourceQuota's hard limit, in any unit." },
         "per_pod": {
             "type": "object", "additionalProperties": { "type": "integer", "minimum": 0 },

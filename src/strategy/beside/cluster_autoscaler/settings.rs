@@ -4,7 +4,7 @@ use crate::base::Span;
 use crate::config::{Entry, Kind, Setting};
 use crate::strategy::beside::unitless_setting;
 
-pub(super) static ENTRY: Entry = Entry {
+pub(super) static CLUSTER_AUTOSCALER_CATALOG_ENTRY: Entry = Entry {
     name: "cluster-autoscaler",
     about: "Cluster Autoscaler: adds nodes for unschedulable pods and removes underutilized nodes.",
     details: "The Cluster Autoscaler manages the node pools that have a `max_size`. On every scan it looks for Pending \
@@ -18,27 +18,30 @@ pub(super) static ENTRY: Entry = Entry {
          minutes. A node is skipped if one of its pods has a PDB that currently allows no eviction.\n\nThe \
          autoscaler is unaware of upgrades: it treats surge nodes and nodes that the upgrade has drained as \
          unneeded. Its timers start at the beginning of the run.",
-    settings: &SETTINGS,
-    sources: &[FAQ, "kubernetes/autoscaler cluster-autoscaler/config/const.go, core/scaledown, core/scaleup"],
+    settings: &CLUSTER_AUTOSCALER_SETTINGS,
+    sources: &[
+        AUTOSCALER_FAQ_SOURCE,
+        "kubernetes/autoscaler cluster-autoscaler/config/const.go, core/scaledown, core/scaleup",
+    ],
 };
 
-const FAQ: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md";
-const DURATION: Kind = Kind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) };
+const AUTOSCALER_FAQ_SOURCE: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md";
+const DURATION_SETTING_KIND: Kind = Kind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) };
 
-static SETTINGS: [Setting; 13] = [
+static CLUSTER_AUTOSCALER_SETTINGS: [Setting; 13] = [
     unitless_setting(
         "scan_interval",
-        DURATION,
+        DURATION_SETTING_KIND,
         "\"10s\"",
         "How often the autoscaler checks whether to scale up or down (--scan-interval).",
-        FAQ,
+        AUTOSCALER_FAQ_SOURCE,
     ),
     unitless_setting(
         "scale_down",
         Kind::Bool,
         "true",
         "Whether the autoscaler removes unneeded nodes (--scale-down-enabled).",
-        FAQ,
+        AUTOSCALER_FAQ_SOURCE,
     ),
     unitless_setting(
         "utilization_threshold",
@@ -46,46 +49,46 @@ static SETTINGS: [Setting; 13] = [
         "0.5",
         "A node can be scaled down when both its CPU and its memory requests are below this fraction of its capacity \
          (--scale-down-utilization-threshold).",
-        FAQ,
+        AUTOSCALER_FAQ_SOURCE,
     ),
     unitless_setting(
         "unneeded_time",
-        DURATION,
+        DURATION_SETTING_KIND,
         "\"10m\"",
         "How long a node must be unneeded before it is removed (--scale-down-unneeded-time).",
-        FAQ,
+        AUTOSCALER_FAQ_SOURCE,
     ),
     unitless_setting(
         "unready_time",
-        DURATION,
+        DURATION_SETTING_KIND,
         "\"20m\"",
         "How long a NotReady node must be unneeded before it is removed (--scale-down-unready-time).",
-        FAQ,
+        AUTOSCALER_FAQ_SOURCE,
     ),
     unitless_setting(
         "delay_after_add",
-        DURATION,
+        DURATION_SETTING_KIND,
         "\"10m\"",
         "How long scale-down is paused after a scale-up (--scale-down-delay-after-add).",
-        FAQ,
+        AUTOSCALER_FAQ_SOURCE,
     ),
     unitless_setting(
         "delay_after_failure",
-        DURATION,
+        DURATION_SETTING_KIND,
         "\"3m\"",
         "How long scale-down is paused after a failed scale-down (--scale-down-delay-after-failure).",
-        FAQ,
+        AUTOSCALER_FAQ_SOURCE,
     ),
     unitless_setting(
         "max_graceful_termination",
-        DURATION,
+        DURATION_SETTING_KIND,
         "\"600s\"",
         "Maximum termination grace period for a pod during scale-down (--max-graceful-termination-sec).",
-        FAQ,
+        AUTOSCALER_FAQ_SOURCE,
     ),
     unitless_setting(
         "max_pod_eviction_time",
-        DURATION,
+        DURATION_SETTING_KIND,
         "\"2m\"",
         "How long to retry an eviction that a PodDisruptionBudget blocks before the node's scale-down fails \
          (--max-pod-eviction-time).",
@@ -93,10 +96,10 @@ static SETTINGS: [Setting; 13] = [
     ),
     unitless_setting(
         "max_node_provision_time",
-        DURATION,
+        DURATION_SETTING_KIND,
         "\"15m\"",
         "How long a new instance may take to register as a node before it is abandoned (--max-node-provision-time).",
-        FAQ,
+        AUTOSCALER_FAQ_SOURCE,
     ),
     unitless_setting(
         "skip_critical",
@@ -104,15 +107,15 @@ static SETTINGS: [Setting; 13] = [
         "true",
         "Whether kube-system pods without a PodDisruptionBudget block scale-down of their node \
          (--skip-nodes-with-system-pods). Workloads marked `critical` count as kube-system pods.",
-        FAQ,
+        AUTOSCALER_FAQ_SOURCE,
     ),
     unitless_setting(
         "system_pod_timeout",
-        DURATION,
+        DURATION_SETTING_KIND,
         "\"1h\"",
         "How long after its creation a kube-system pod blocks scale-down of its node \
          (--blocking-system-pod-distruption-timeout).",
-        FAQ,
+        AUTOSCALER_FAQ_SOURCE,
     ),
     unitless_setting(
         "expander",
@@ -120,6 +123,6 @@ static SETTINGS: [Setting; 13] = [
         "\"least-waste\"",
         "How to choose the node group to scale up when several would fit (--expander). The default was `random` up to \
          1.32.",
-        FAQ,
+        AUTOSCALER_FAQ_SOURCE,
     ),
 ];

@@ -28,18 +28,18 @@ impl GroupUpgrade {
                     true => self.unready_node_count(turn),
                     false => 0,
                 };
-                let most = if self.is_short { 1 } else { most.of(self.size).max(1) };
+                let most = if self.lacks_surge_capacity { 1 } else { most.of(self.initial_size).max(1) };
                 most.saturating_sub(under_way + unready).min(self.pending.len())
             }
             Pace::Surge { surge, unavailable } => {
-                let most = (surge.of(self.size) + unavailable.of(self.size)).max(1);
+                let most = (surge.of(self.initial_size) + unavailable.of(self.initial_size)).max(1);
                 most.saturating_sub(under_way).min(self.pending.len())
             }
-            Pace::Batches { size, .. } if under_way == 0 => size.of(self.size).max(1).min(self.pending.len()),
+            Pace::Batches { size, .. } if under_way == 0 => size.of(self.initial_size).max(1).min(self.pending.len()),
             Pace::Batches { .. } => 0,
             Pace::Budget { most, during } => {
                 let unready = self.unready_node_count(turn);
-                let allowed = allowed_node_disruptions(most, during, self.size, turn.now());
+                let allowed = allowed_node_disruptions(most, during, self.initial_size, turn.now());
                 allowed.saturating_sub(under_way + unready).min(self.pending.len())
             }
             Pace::Lock { capacity, ttl, .. } => {
@@ -74,7 +74,7 @@ impl GroupUpgrade {
                 Admits::Any => true,
                 Admits::Evictable(_) => pdb_checks::first_pdb_blocked_eviction(*node, turn.seen).is_none(),
             };
-            is_evictable && self.rules.honors.protection_blocking_node(*node, turn.seen).is_none()
+            is_evictable && self.drain_options.honored_annotations.protection_blocking_node(*node, turn.seen).is_none()
         };
         match (stage.pace, stage.order) {
             (Pace::Lock { .. }, _) => self
@@ -91,19 +91,22 @@ impl GroupUpgrade {
         }
     }
 
-    /// Waits for the annotations that protect pending nodes to expire, or for the annotated pods to go.
+    /// Registers a wake-up for when the annotations that protect pending nodes expire or the annotated pods are gone.
     fn wake_when_node_protection_ends(&self, stage: &Stage, turn: &mut Turn<'_, '_>) {
-        if self.rules.honors == HonoredAnnotations::Nothing
+        if self.drain_options.honored_annotations == HonoredAnnotations::Nothing
             || self.pending.is_empty()
             || self.next_pending_node_index(stage, turn).is_some()
         {
             return;
         }
         let seen = turn.seen;
-        let mut protections =
-            self.pending.iter().filter_map(|node| self.rules.honors.protection_blocking_node(*node, seen)).peekable();
+        let mut protections = self
+            .pending
+            .iter()
+            .filter_map(|node| self.drain_options.honored_annotations.protection_blocking_node(*node, seen))
+            .peekable();
         if protections.peek().is_some() {
-            turn.poll(Poll { phase: turn.now(), period: BLOCKED_NODE_POLL }, Sight::Anything);
+            turn.poll(Poll { phase: turn.now(), period: BLOCKED_NODE_POLL_INTERVAL }, Sight::Anything);
         }
         for protection in protections {
             turn.until(protection.until);
@@ -142,17 +145,17 @@ impl GroupUpgrade {
                 }
             }
             Pace::Window { brake: true, .. } if !self.pending.is_empty() => {
-                turn.poll(Poll { phase: now, period: BLOCKED_NODE_POLL }, Sight::Machines);
+                turn.poll(Poll { phase: now, period: BLOCKED_NODE_POLL_INTERVAL }, Sight::Machines);
                 if self.running.is_empty() {
                     turn.blocked(NotYet::Gate("some nodes in the node group are not ready".to_owned()));
                 }
             }
             Pace::Budget { most, during } if !self.pending.is_empty() => {
-                turn.poll(Poll { phase: now, period: BLOCKED_NODE_POLL }, Sight::Machines);
+                turn.poll(Poll { phase: now, period: BLOCKED_NODE_POLL_INTERVAL }, Sight::Machines);
                 if let Some(closes) = during.and_then(|(window, _)| window.closing_time_if_open(now)) {
                     turn.until(closes);
                 }
-                let none = allowed_node_disruptions(most, during, self.size, now) == 0;
+                let none = allowed_node_disruptions(most, during, self.initial_size, now) == 0;
                 if self.running.is_empty() && (none || self.unready_node_count(turn) > 0) {
                     let why = if none {
                         "the node disruption budget currently allows 0 nodes"
@@ -178,14 +181,14 @@ fn pdb_check_schedule(stage: &Stage) -> Option<Poll> {
 
 /// Returns how many nodes the node disruption budget allows to be disrupted at `now`.
 fn allowed_node_disruptions(
-    budget: Amount,
-    scheduled_budget: Option<(Window, Amount)>,
+    node_budget: Amount,
+    scheduled_node_budget: Option<(Window, Amount)>,
     group_size: usize,
     now: Time,
 ) -> usize {
-    let open = scheduled_budget.filter(|(window, _)| window.closing_time_if_open(now).is_some());
-    open.map_or(budget.of(group_size), |(_, limit)| budget.of(group_size).min(limit.of(group_size)))
+    let open = scheduled_node_budget.filter(|(window, _)| window.closing_time_if_open(now).is_some());
+    open.map_or(node_budget.of(group_size), |(_, limit)| node_budget.of(group_size).min(limit.of(group_size)))
 }
 
 /// How often a controller rechecks a node that is holding up the upgrade. Estimate: real controllers use a watch.
-const BLOCKED_NODE_POLL: Span = Span::secs(1);
+const BLOCKED_NODE_POLL_INTERVAL: Span = Span::secs(1);

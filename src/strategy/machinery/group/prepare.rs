@@ -32,13 +32,16 @@ impl GroupUpgrade {
     fn start_surge(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) -> GroupState {
         let Some(asked) = &stage.surge else { return self.state_after_surge(stage, turn) };
         let old = self.selected.len();
-        let count =
-            if old == 0 { 0 } else { surge::surge_node_count(asked.by, self.size, old, self.group.zones(turn.seen)) };
-        self.extras = self.left_over.drain(..).map(Machine::Here).collect();
-        let missing = count.saturating_sub(self.surplus.max(self.extras.len()));
-        self.extras.extend(surge::launch_surge_nodes(self.group, missing, &mut self.claimed, turn));
+        let count = if old == 0 {
+            0
+        } else {
+            surge::surge_node_count(asked.by, self.initial_size, old, self.group.zones(turn.seen))
+        };
+        self.surge_nodes = self.leftover_surge_nodes.drain(..).map(Machine::Here).collect();
+        let missing = count.saturating_sub(self.surplus_instances.max(self.surge_nodes.len()));
+        self.surge_nodes.extend(surge::launch_surge_nodes(self.group, missing, &mut self.claimed_slots, turn));
         turn.begin(self.group.unit(), StepPhase::SurgeWait);
-        GroupState::Surge(HealthCheckInProgress::begin(&asked.until, turn.now()))
+        GroupState::AwaitingSurgeNodes(HealthCheckInProgress::begin(&asked.until, turn.now()))
     }
 
     /// Waits for the surge nodes, or continues with fewer if the cloud provider lacks capacity and the upgrade plan's
@@ -54,7 +57,7 @@ impl GroupUpgrade {
             Some(why) => Some(self.fail_group(Class::Provision, why, stage, turn)),
             None => {
                 let result = health_check.evaluate_if_due(gate, self.health_check_scope(), turn);
-                self.state = GroupState::Surge(health_check);
+                self.state = GroupState::AwaitingSurgeNodes(health_check);
                 self.state_after_failed_check(result?, gate.class, stage, turn)
             }
         };
@@ -68,17 +71,18 @@ impl GroupUpgrade {
         let seen = turn.seen;
         let refused = |machine: &Machine| machine.refused(seen).is_some();
         let decided = |machine: &Machine| refused(machine) || machine.node(seen).is_some();
-        let why = self.extras.iter().copied().find(refused).and_then(|machine| not_launched_reason(machine, seen))?;
+        let why =
+            self.surge_nodes.iter().copied().find(refused).and_then(|machine| not_launched_reason(machine, seen))?;
         let one = match stage.scarce {
             Scarce::Waits => return None,
             Scarce::Fails => false,
             Scarce::OneFrom(version) => self.selected.iter().all(|node| seen.instance(*node).version >= version),
         };
-        if !self.extras.iter().all(decided) {
+        if !self.surge_nodes.iter().all(decided) {
             return None;
         }
-        let mut there: Vec<NodeId> = self.extras.iter().filter_map(|machine| machine.node(seen)).collect();
-        for launch in self.extras.iter().filter_map(|machine| machine.refused(seen)) {
+        let mut there: Vec<NodeId> = self.surge_nodes.iter().filter_map(|machine| machine.node(seen)).collect();
+        for launch in self.surge_nodes.iter().filter_map(|machine| machine.refused(seen)) {
             if let Some(pool) = launch.pool {
                 turn.give(Command::Forgo { pool, slot: launch.slot });
             }
@@ -87,9 +91,9 @@ impl GroupUpgrade {
         for node in there.split_off(stay) {
             turn.give(Command::Retire(node));
         }
-        self.is_short = true;
-        self.extras = there.into_iter().map(Machine::Here).collect();
-        if self.extras.is_empty() {
+        self.lacks_surge_capacity = true;
+        self.surge_nodes = there.into_iter().map(Machine::Here).collect();
+        if self.surge_nodes.is_empty() {
             return Some(why);
         }
         turn.remark(format!("{why}; continuing with a single surge node"));
@@ -108,6 +112,6 @@ impl GroupUpgrade {
             }
         };
         turn.begin(self.group.unit(), StepPhase::Premarked);
-        GroupState::Premark(sweep)
+        GroupState::MarkingOldNodes(sweep)
     }
 }

@@ -11,18 +11,19 @@ use crate::world::messages::fact::StepPhase;
 
 impl GroupUpgrade {
     pub(in crate::strategy::machinery) fn is_rolling_back(&self) -> bool {
-        matches!(self.state, GroupState::Uncordon(_) | GroupState::Back)
+        matches!(self.state, GroupState::RollbackUncordon(_) | GroupState::RollbackRemoveNewNodes)
     }
 
     pub(in crate::strategy::machinery) fn has_rolled_back(&self) -> bool {
-        self.result().is_some() && !self.goes_back.is_empty()
+        self.result().is_some() && !self.rollback_reason.is_empty()
     }
 
     /// Rolls back because another node group in the same stage of the upgrade plan has, provided that this group has
     /// surge nodes and still has all its old ones.
     pub(in crate::strategy::machinery) fn join_rollback_of_other_groups(&mut self, turn: &mut Turn<'_, '_>) {
-        let has_old_nodes = !self.retired && self.selected.iter().all(|node| turn.seen.instance(*node).running);
-        if self.state.is_upgrading() && has_old_nodes && !self.extras.is_empty() {
+        let has_old_nodes =
+            !self.old_nodes_deleted && self.selected.iter().all(|node| turn.seen.instance(*node).running);
+        if self.state.is_upgrading() && has_old_nodes && !self.surge_nodes.is_empty() {
             self.state = self.cancel_and_roll_back("another node group was rolled back", turn);
         }
     }
@@ -38,7 +39,7 @@ impl GroupUpgrade {
     /// Starts the rollback by returning the old nodes to service.
     pub(super) fn start_rollback(&mut self, reason: &str, turn: &mut Turn<'_, '_>) -> GroupState {
         turn.remark(format!("rolling back: {reason}"));
-        reason.clone_into(&mut self.goes_back);
+        reason.clone_into(&mut self.rollback_reason);
         self.pending.clear();
         for mut unit in std::mem::take(&mut self.running) {
             unit.abandon_upgrade(self.group, turn);
@@ -47,7 +48,7 @@ impl GroupUpgrade {
         let new: Vec<NodeId> = match self.group {
             Group::Masters => rollback_steps::revert_control_plane_template(turn),
             Group::Workers(_) | Group::AllWorkers | Group::Everything => {
-                self.extras.iter().filter_map(|machine| machine.node(turn.seen)).collect()
+                self.surge_nodes.iter().filter_map(|machine| machine.node(turn.seen)).collect()
             }
         };
         let orders = if self.group == Group::Masters {
@@ -56,7 +57,7 @@ impl GroupUpgrade {
             rollback_steps::commands_to_restore_old_nodes(&self.selected, &new, turn)
         };
         self.pending = new.into_iter().collect();
-        GroupState::Uncordon(CommandBatch::new(orders, turn))
+        GroupState::RollbackUncordon(CommandBatch::new(orders, turn))
     }
 
     /// Starts removing the next new node during a rollback, or ends the rollback if none is left.
@@ -67,10 +68,10 @@ impl GroupUpgrade {
         }
         let Some(node) = self.pending.pop_front() else {
             turn.end(self.group.unit(), StepPhase::Rollback);
-            let text = format!("node group {} was rolled back: {}", self.group.name(turn.seen), self.goes_back);
-            return Some(GroupState::Over(Err(GroupAbortReason { text, stops: true })));
+            let text = format!("node group {} was rolled back: {}", self.group.name(turn.seen), self.rollback_reason);
+            return Some(GroupState::Finished(Err(GroupAbortReason { message: text, stops_plan: true })));
         };
         self.running.push(NodeUpgrade::new(node, turn.now()));
-        Some(GroupState::Back)
+        Some(GroupState::RollbackRemoveNewNodes)
     }
 }

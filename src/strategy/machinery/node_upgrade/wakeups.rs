@@ -1,4 +1,4 @@
-//! What the upgrade of a single node is waiting for.
+//! Wake-up conditions and wait reasons of a single node's upgrade.
 
 use super::{GroupUpgradeContext, NodeUpgrade, StepState};
 use crate::strategy::actor::{NotYet, Poll};
@@ -14,34 +14,34 @@ impl NodeUpgrade {
         ctx: &GroupUpgradeContext<'_>,
         turn: &mut Turn<'_, '_>,
     ) {
-        let (Some(step), None) = (steps.get(self.at), &self.result) else { return };
-        match &self.doing {
+        let (Some(step), None) = (steps.get(self.current_step), &self.result) else { return };
+        match &self.step_state {
             StepState::Begin => {}
-            StepState::Alone => turn.blocked(NotYet::Gate(
+            StepState::WaitingAtQuorumGuard => turn.blocked(NotYet::Gate(
                 "the etcd quorum guard is waiting for another control-plane node to finish upgrading".to_owned(),
             )),
-            StepState::Asked(_) => {
+            StepState::AwaitingResponse(_) => {
                 if turn.seen.api.is_err() {
                     turn.blocked(NotYet::ApiSilent);
                 }
             }
             StepState::Drain(run) => run.register_wakeups(turn),
-            StepState::Swap(run) => {
+            StepState::UpgradingStaticPods(run) => {
                 if let Step::Swap(plan) = step {
                     run.register_wakeups(plan, turn);
                 }
             }
-            StepState::Gate(run) => {
+            StepState::HealthCheck(run) => {
                 if let Step::Gate(gate) | Step::Surge { until: gate, .. } = step {
                     run.register_wakeups(gate, self.health_check_scope(step, ctx), turn);
                 }
             }
-            StepState::Until(until) => {
+            StepState::WaitingUntil(until) => {
                 turn.until(*until);
                 turn.blocked(NotYet::Pause);
             }
-            StepState::Held(why) => turn.blocked(NotYet::Gate(why.clone())),
-            StepState::Again { since, every, settled, why } => {
+            StepState::HeldAfterFailure(why) => turn.blocked(NotYet::Gate(why.clone())),
+            StepState::Retrying { failed_at: since, interval: every, awaits_cluster_change: settled, reason: why } => {
                 let tick = Poll { phase: *since, period: *every };
                 turn.poll(tick, Sight::Anything);
                 if turn.seen.api.is_err() {

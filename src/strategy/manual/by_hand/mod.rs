@@ -8,9 +8,10 @@ mod control_plane;
 mod worker;
 
 use super::shell::{
-    COMMAND_TIME, DELETE_EMPTYDIR_DATA, DRAIN_BY, FORCE, RETRY_TIME, delay_if_drain_is_scripted, typed_drain,
+    COMMAND_STARTUP_TIME_SETTING, DELETE_EMPTYDIR_DATA, DRAIN_FORCE_FLAG_SETTING, DRAIN_METHOD_SETTING,
+    EVICTION_RETRY_OVERHEAD_SETTING, delay_if_drain_is_scripted, typed_drain,
 };
-use crate::base::{ColdSort, Span};
+use crate::base::{DynSort, Span};
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::engine::Dist;
 use crate::strategy::actor::{Actor, Orders, Wait};
@@ -26,13 +27,13 @@ use worker::WorkerRestart;
 
 /// The `by-hand` strategy.
 pub static BY_HAND: StrategyEntry = StrategyEntry {
-    entry: &ENTRY,
+    entry: &MANUAL_RESTART_CATALOG_ENTRY,
     build: |values| Box::new(RestartScript::from_settings(values)),
     target: Target::Welcome,
     hides_etcd: false,
 };
 
-static ENTRY: Entry = Entry {
+static MANUAL_RESTART_CATALOG_ENTRY: Entry = Entry {
     name: "by-hand",
     about: "A manual script that restarts or upgrades every component in place, one node at a time.",
     details: "The by-hand strategy simulates a manual upgrade script. On each control-plane node, the script stops \
@@ -42,13 +43,13 @@ static ENTRY: Entry = Entry {
          kernel rules stay in place without kube-proxy. If the target version differs from the current one, it is \
          installed while the processes are stopped. Each command starts when the previous one ends. The script does \
          not validate the cluster between steps, and exits at the first command that fails.",
-    settings: &SETTINGS,
+    settings: &MANUAL_RESTART_SETTINGS,
     sources: &["Kubernetes documentation, \"Upgrading kubeadm clusters\": the same steps with different tools"],
 };
 
-const DOWNTIME_ESTIMATE: &str =
+const DOWNTIME_ESTIMATE_SOURCE: &str =
     "rollproof's estimate of how long a node's processes stay stopped: the time to install a package";
-const DURATION: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+const DURATION_SETTING_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 
 const fn duration_setting(
     key: &'static str,
@@ -56,14 +57,14 @@ const fn duration_setting(
     about: &'static str,
     source: &'static str,
 ) -> Setting {
-    Setting { key, about, kind: DURATION, default, unit: "", source }
+    Setting { key, about, kind: DURATION_SETTING_KIND, default, unit: "", source }
 }
 
-static SETTINGS: [Setting; 17] = [
+static MANUAL_RESTART_SETTINGS: [Setting; 17] = [
     START,
-    COMMAND_TIME,
-    DRAIN_BY,
-    RETRY_TIME,
+    COMMAND_STARTUP_TIME_SETTING,
+    DRAIN_METHOD_SETTING,
+    EVICTION_RETRY_OVERHEAD_SETTING,
     Setting {
         key: "half",
         about: "Which nodes to process: `both` (control plane, then workers), `masters` (control plane only) or \
@@ -86,7 +87,7 @@ static SETTINGS: [Setting; 17] = [
         "master_down",
         "\"10s\"",
         "Time from stopping the first process on a control-plane node until its processes are started again.",
-        DOWNTIME_ESTIMATE,
+        DOWNTIME_ESTIMATE_SOURCE,
     ),
     duration_setting(
         "master_exit",
@@ -124,13 +125,13 @@ static SETTINGS: [Setting; 17] = [
         "Time limit for draining a node (kubectl drain --timeout); 0s means no limit.",
         "kubectl pkg/cmd/drain/drain.go",
     ),
-    FORCE,
+    DRAIN_FORCE_FLAG_SETTING,
     DELETE_EMPTYDIR_DATA,
     duration_setting(
         "worker_down",
         "\"5s\"",
         "Time from stopping a worker's processes until the first one is started again.",
-        DOWNTIME_ESTIMATE,
+        DOWNTIME_ESTIMATE_SOURCE,
     ),
     duration_setting(
         "service_start",
@@ -149,20 +150,20 @@ static SETTINGS: [Setting; 17] = [
 /// The script's parsed settings, for both control-plane nodes and workers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct ScriptSettings {
-    start: Span,
+    start_delay: Span,
     /// Startup delay of each shell command, until its first request or signal.
-    command_time: Dist,
+    command_startup_delay: Dist,
     signal: Signal,
-    master_down: Span,
+    control_plane_downtime: Span,
     /// How long control-plane processes may take to exit before they are killed. With zero the script neither waits nor
     /// kills them.
-    master_exit: Span,
-    etcd_last: bool,
-    master_pause: Span,
+    control_plane_exit_timeout: Span,
+    stops_etcd_last: bool,
+    control_plane_pause: Span,
     /// Drain settings, or `None` if workers are not drained.
     drain: Option<DrainSettings>,
-    worker_down: Span,
-    service_start: Span,
+    worker_downtime: Span,
+    service_start_time: Span,
     worker_pause: Span,
 }
 
@@ -170,36 +171,36 @@ struct ScriptSettings {
 #[derive(Clone, Debug)]
 struct RestartScript {
     settings: ScriptSettings,
-    masters: bool,
-    workers: bool,
-    numbers: OrderNumbers,
-    stage: ScriptState,
+    restarts_control_plane: bool,
+    restarts_workers: bool,
+    command_ids: OrderNumbers,
+    state: ScriptState,
 }
 
 #[derive(Clone, Debug)]
 enum ScriptState {
-    Before,
+    NotStarted,
     /// Processing the remaining nodes, which are in reverse order: the last is the current one.
-    Walking(Vec<NodeRestart>),
-    Over,
+    RestartingNodes(Vec<NodeRestart>),
+    Finished,
 }
 
 #[derive(Clone, Debug)]
 enum NodeRestart {
-    Master(ControlPlaneRestart),
+    ControlPlane(ControlPlaneRestart),
     Worker(WorkerRestart),
 }
 
 impl Actor for RestartScript {
     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
-        let mut numbers = self.numbers;
+        let mut numbers = self.command_ids;
         let mut turn = Turn::new(seen, answers, orders, &mut numbers);
-        if matches!(self.stage, ScriptState::Before) && !waits_for(self.settings.start, &mut turn) {
-            self.stage = ScriptState::Walking(self.plan_restarts(seen));
+        if matches!(self.state, ScriptState::NotStarted) && !waits_for(self.settings.start_delay, &mut turn) {
+            self.state = ScriptState::RestartingNodes(self.plan_restarts(seen));
         }
         self.advance_restarts(&mut turn);
         let wait = turn.wait;
-        self.numbers = numbers;
+        self.command_ids = numbers;
         wait
     }
 
@@ -216,13 +217,13 @@ impl RestartScript {
         let each = delay_if_drain_is_scripted(values.choice("drain_by"), command_time);
         let retry_time = delay_if_drain_is_scripted(values.choice("drain_by"), values.dist("retry_time"));
         let settings = ScriptSettings {
-            start: values.span("start"),
-            command_time,
+            start_delay: values.span("start"),
+            command_startup_delay: command_time,
             signal: if values.choice("signal") == "kill" { Signal::Kill } else { Signal::Term },
-            master_down: values.span("master_down"),
-            master_exit: values.span("master_exit"),
-            etcd_last: values.flag("etcd_last"),
-            master_pause: values.span("master_pause"),
+            control_plane_downtime: values.span("master_down"),
+            control_plane_exit_timeout: values.span("master_exit"),
+            stops_etcd_last: values.flag("etcd_last"),
+            control_plane_pause: values.span("master_pause"),
             drain: values.flag("drain").then(|| DrainSettings {
                 timeout,
                 command_time: each,
@@ -230,24 +231,30 @@ impl RestartScript {
                 look: GONE_POLL + each.median(),
                 ..typed_drain(values).unwrap_or_default()
             }),
-            worker_down: values.span("worker_down"),
-            service_start: values.span("service_start"),
+            worker_downtime: values.span("worker_down"),
+            service_start_time: values.span("service_start"),
             worker_pause: values.span("worker_pause"),
         };
         let (masters, workers) = (half != "workers", half != "masters");
-        RestartScript { settings, masters, workers, numbers: OrderNumbers::default(), stage: ScriptState::Before }
+        RestartScript {
+            settings,
+            restarts_control_plane: masters,
+            restarts_workers: workers,
+            command_ids: OrderNumbers::default(),
+            state: ScriptState::NotStarted,
+        }
     }
 
     /// Lists the nodes to process, reversed for use as a stack: control-plane nodes, then each pool's workers, both in
     /// the order of their numbers.
     fn plan_restarts(&self, cluster_view: &Reported<'_>) -> Vec<NodeRestart> {
         let mut machines: Vec<_> = cluster_view.instances().filter(|(_, machine)| machine.running).collect();
-        machines.cold_sort_by_key(|(node, machine)| (machine.pool, machine.slot, *node));
+        machines.dyn_sort_by_key(|(node, machine)| (machine.pool, machine.slot, *node));
         let turn =
             |(node, machine): (_, &crate::world::messages::reported::Instance)| match (machine.master, machine.pool) {
-                (Some(master), _) => (self.masters && !cluster_view.workers_only)
-                    .then(|| NodeRestart::Master(ControlPlaneRestart::new(master, node))),
-                (None, Some(pool)) => (self.workers && cluster_view.spec.pools[pool].upgrade)
+                (Some(master), _) => (self.restarts_control_plane && !cluster_view.workers_only)
+                    .then(|| NodeRestart::ControlPlane(ControlPlaneRestart::new(master, node))),
+                (None, Some(pool)) => (self.restarts_workers && cluster_view.spec.pools[pool].upgrade)
                     .then(|| NodeRestart::Worker(WorkerRestart::new(node, machine.label.clone()))),
                 (None, None) => None,
             };
@@ -255,11 +262,11 @@ impl RestartScript {
     }
 
     fn advance_restarts(&mut self, turn: &mut Turn<'_, '_>) {
-        let ScriptState::Walking(turns) = &mut self.stage else { return };
+        let ScriptState::RestartingNodes(turns) = &mut self.state else { return };
         let mut result = None;
         while let Some(machine) = turns.last_mut() {
             result = match machine {
-                NodeRestart::Master(master) => master.advance_restart(&self.settings, turn).then_some(Ok(())),
+                NodeRestart::ControlPlane(master) => master.advance_restart(&self.settings, turn).then_some(Ok(())),
                 NodeRestart::Worker(worker) => worker.advance_restart(&self.settings, turn),
             };
             match &result {
@@ -270,10 +277,10 @@ impl RestartScript {
         let ended = match (turns.last(), result) {
             (_, Some(Err(why))) => Err(why),
             (None, _) => Ok(()),
-            (Some(NodeRestart::Master(master)), _) => return master.register_wakeups(&self.settings, turn),
+            (Some(NodeRestart::ControlPlane(master)), _) => return master.register_wakeups(&self.settings, turn),
             (Some(NodeRestart::Worker(worker)), _) => return worker.register_wakeups(turn),
         };
-        self.stage = ScriptState::Over;
+        self.state = ScriptState::Finished;
         turn.orders.ended = Some(ended);
     }
 }

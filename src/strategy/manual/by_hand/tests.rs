@@ -1,7 +1,7 @@
 use super::*;
 use crate::base::{Time, Version};
 use crate::config::{Diagnostics, Reader, Sources, parse};
-use crate::strategy::tests::harness::{Harness as Scene, cluster_spec, secs};
+use crate::strategy::tests::harness::{Harness as Scene, cluster_spec, time_at_secs};
 use crate::world::store::NodeReady;
 
 /// Builds the `by-hand` actor from TOML settings. `command_time` defaults to zero.
@@ -14,7 +14,7 @@ fn restart_script_actor(settings_toml: &str) -> Box<dyn Actor> {
     let id = sources.add("test", &settings_toml);
     let table = parse(&sources, id, &problems);
     let mut reader = Reader::new(&table, &problems);
-    let values = crate::config::read(&ENTRY, &mut reader);
+    let values = crate::config::read(&MANUAL_RESTART_CATALOG_ENTRY, &mut reader);
     reader.finish();
     assert!(!problems.has_errors(), "{settings_toml}");
     (BY_HAND.build)(&values)
@@ -28,19 +28,22 @@ fn restart_script_harness(settings_toml: &str) -> Scene {
 }
 
 fn end_time_and_result(scene: &Scene) -> (Time, Result<(), String>) {
-    scene.ended.clone().expect("it ends")
+    scene.outcome.clone().expect("it ends")
 }
 
 #[test]
 fn control_plane_nodes_restart_one_at_a_time_and_workers_are_untouched() {
     let mut scene = restart_script_harness("half = \"masters\"\nsignal = \"kill\"");
-    scene.run_until(secs(1_000));
-    assert_eq!(end_time_and_result(&scene), (secs(60 + 3 * 22), Ok(())));
+    scene.run_until(time_at_secs(1_000));
+    assert_eq!(end_time_and_result(&scene), (time_at_secs(60 + 3 * 22), Ok(())));
     for (master, at) in [(1, 60), (2, 82), (3, 104)] {
         for process in ["ControllerManager", "Scheduler", "ApiServer", "Etcd"] {
             let stop = format!("order stop {process} of master {master} (Kill)");
             let start = format!("order start {process} of master {master}");
-            assert_eq!((scene.logged_at(&stop), scene.logged_at(&start)), (Some(secs(at)), Some(secs(at + 10))));
+            assert_eq!(
+                (scene.logged_at(&stop), scene.logged_at(&start)),
+                (Some(time_at_secs(at)), Some(time_at_secs(at + 10)))
+            );
         }
     }
     assert!(!scene.transcript().contains("workers"), "{}", scene.transcript());
@@ -51,7 +54,7 @@ fn a_worker_is_drained_stopped_started_in_order_and_uncordoned() {
     let mut scene = restart_script_harness("half = \"workers\"");
     scene.add_ready_pod_on_node("workers-1");
     scene.set_pdb_disruptions_allowed(1);
-    scene.run_until(secs(1_000));
+    scene.run_until(time_at_secs(1_000));
     let at = |line: &str| scene.logged_at(line).unwrap_or_else(|| panic!("{line} in:\n{}", scene.transcript()));
     // The cordon and the eviction take 10 ms each. The pod is gone 12 s later, exactly at one of the drain's polls.
     let stopped = Time::ZERO + Span::millis(72_020);
@@ -67,7 +70,7 @@ fn a_worker_is_drained_stopped_started_in_order_and_uncordoned() {
 #[test]
 fn an_unready_node_is_polled_every_second() {
     let mut scene = restart_script_harness("half = \"workers\"\ndrain = false");
-    scene.schedule_action(secs(61), |scene| {
+    scene.schedule_action(time_at_secs(61), |scene| {
         let node = scene.node_id_by_name("workers-1");
         scene.set_node_ready(node, NodeReady::False);
     });
@@ -75,9 +78,9 @@ fn an_unready_node_is_polled_every_second() {
         let node = scene.node_id_by_name("workers-1");
         scene.set_node_ready(node, NodeReady::True);
     });
-    scene.run_until(secs(1_000));
-    // Stopped at 60 s, polled from 68 s, found Ready at 71 s, then a 2 s pause.
-    assert_eq!(scene.logged_at("order stop Kubelet of workers-2"), Some(secs(73)), "{}", scene.transcript());
+    scene.run_until(time_at_secs(1_000));
+    // The first worker stops at 60 s, is polled from 68 s and is Ready at 71 s. A 2 s pause follows.
+    assert_eq!(scene.logged_at("order stop Kubelet of workers-2"), Some(time_at_secs(73)), "{}", scene.transcript());
     assert_eq!(scene.count_logged("order uncordon workers-1"), 0);
 }
 
@@ -87,7 +90,7 @@ fn a_new_version_is_installed_while_the_nodes_processes_are_stopped() {
     spec.control_plane.to = Version { patch: spec.control_plane.from.patch + 1, ..spec.control_plane.from };
     let to = spec.control_plane.to;
     let mut scene = Scene::new(spec, restart_script_actor("drain = false"));
-    scene.run_until(secs(1_000));
+    scene.run_until(time_at_secs(1_000));
     for (label, down, up) in [
         ("master-1", "order stop Etcd of master 1 (Term)", "order start Etcd of master 1"),
         ("workers-1", "order stop Kubelet of workers-1", "order start Kubelet of workers-1"),
@@ -103,7 +106,7 @@ fn a_new_version_is_installed_while_the_nodes_processes_are_stopped() {
 fn the_first_command_that_fails_ends_the_script() {
     let mut scene = restart_script_harness("half = \"workers\"\ndrain_timeout = \"8s\"");
     scene.add_ready_pod_on_node("workers-1");
-    scene.run_until(secs(1_000));
+    scene.run_until(time_at_secs(1_000));
     let (_, result) = end_time_and_result(&scene);
     assert!(result.expect_err("a spent budget").contains("global timeout reached"));
     assert_eq!(scene.count_logged("order stop Kubelet of workers-1"), 0);

@@ -13,11 +13,11 @@ use crate::world::messages::reported::Sight;
 use crate::world::store::NodeReady;
 
 /// Polling interval while waiting for the node to be Ready. The first check is immediate. Estimate.
-const READY_POLL: Span = Span::secs(1);
+const NODE_READY_POLL_INTERVAL: Span = Span::secs(1);
 
 /// A worker's processes in stop order. `None` is the container runtime; stopping it has no simulated effect, because
 /// its containers keep running.
-const STOP_ORDER: [Option<NodeProcess>; 3] = [Some(NodeProcess::Proxy), Some(NodeProcess::Kubelet), None];
+const PROCESS_STOP_ORDER: [Option<NodeProcess>; 3] = [Some(NodeProcess::Proxy), Some(NodeProcess::Kubelet), None];
 
 /// The state machine that restarts or upgrades one worker.
 #[derive(Clone, Debug)]
@@ -26,62 +26,68 @@ pub(super) struct WorkerRestart {
     label: String,
     phase: Option<StepPhase>,
     /// Startup delay of the current shell command.
-    launch: CommandStartupDelay,
-    stage: RestartState,
+    startup_delay: CommandStartupDelay,
+    state: RestartState,
 }
 
 #[derive(Clone, Debug)]
 enum RestartState {
     Begin,
     Drain(Drain),
-    /// Stopping the processes; this many entries of [`STOP_ORDER`] are done.
-    Stop(usize),
+    /// Stopping the processes; this many entries of [`PROCESS_STOP_ORDER`] are done.
+    StoppingProcesses(usize),
     /// Waiting until `at`, then continuing with `then`.
-    Until {
+    WaitingUntil {
         at: Time,
         then: DelayedRestartAction,
     },
     /// Polling until the node is Ready.
-    Ready {
-        looks: Poll,
+    AwaitingReady {
+        poll: Poll,
     },
     Uncordon,
     Uncordoning(u32),
-    Settle,
-    Over,
+    StartSoak,
+    Finished,
 }
 
 /// The action that follows a fixed wait in a worker's restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum DelayedRestartAction {
     /// Installs the new version, if any, and starts the container runtime.
-    Runtime,
+    StartRuntime,
     /// Starts the kubelet.
-    Kubelet,
+    StartKubelet,
     /// Starts kube-proxy.
-    Proxy,
+    StartKubeProxy,
     /// Starts polling for the node to be Ready.
-    Look,
-    /// Finishes this worker.
-    Over,
+    PollForReady,
+    /// Finishes the worker's restart.
+    Finish,
 }
 
 impl DelayedRestartAction {
     /// Whether the action runs a shell command and therefore has a startup delay.
     fn runs_shell_command(self) -> bool {
         match self {
-            DelayedRestartAction::Runtime
-            | DelayedRestartAction::Kubelet
-            | DelayedRestartAction::Proxy
-            | DelayedRestartAction::Look => true,
-            DelayedRestartAction::Over => false,
+            DelayedRestartAction::StartRuntime
+            | DelayedRestartAction::StartKubelet
+            | DelayedRestartAction::StartKubeProxy
+            | DelayedRestartAction::PollForReady => true,
+            DelayedRestartAction::Finish => false,
         }
     }
 }
 
 impl WorkerRestart {
     pub(super) fn new(node: NodeId, label: String) -> WorkerRestart {
-        WorkerRestart { node, label, phase: None, launch: CommandStartupDelay::default(), stage: RestartState::Begin }
+        WorkerRestart {
+            node,
+            label,
+            phase: None,
+            startup_delay: CommandStartupDelay::default(),
+            state: RestartState::Begin,
+        }
     }
 
     /// Advances the worker's restart as far as possible. Returns the result once it has finished.
@@ -93,11 +99,11 @@ impl WorkerRestart {
         loop {
             match self.next_state(settings, turn) {
                 None => return None,
-                Some(Ok(RestartState::Over)) => {
+                Some(Ok(RestartState::Finished)) => {
                     self.enter_phase(None, turn);
                     return Some(Ok(()));
                 }
-                Some(Ok(stage)) => self.stage = stage,
+                Some(Ok(stage)) => self.state = stage,
                 Some(Err(why)) => {
                     self.enter_phase(None, turn);
                     return Some(Err(why));
@@ -113,61 +119,63 @@ impl WorkerRestart {
         turn: &mut Turn<'_, '_>,
     ) -> Option<Result<RestartState, String>> {
         let (now, ready) = (turn.now(), self.is_node_ready(turn));
-        let stage = match &mut self.stage {
+        let stage = match &mut self.state {
             RestartState::Begin => match settings.drain {
                 Some(how) => {
                     self.enter_phase(Some(StepPhase::Draining), turn);
-                    if !self.launch.has_elapsed(settings.command_time, turn) {
+                    if !self.startup_delay.has_elapsed(settings.command_startup_delay, turn) {
                         return None;
                     }
                     RestartState::Drain(Drain::cordon_first(self.node, how))
                 }
-                None => RestartState::Stop(0),
+                None => RestartState::StoppingProcesses(0),
             },
             RestartState::Drain(drain) => {
                 let drained = drain.step(turn)?;
                 turn.remark(drained.told(&self.label));
                 match drained.failure(&self.label, turn.seen) {
-                    None => RestartState::Stop(0),
+                    None => RestartState::StoppingProcesses(0),
                     Some(why) => return Some(Err(why)),
                 }
             }
-            RestartState::Stop(stopped) => {
+            RestartState::StoppingProcesses(stopped) => {
                 let stopped = *stopped;
                 self.stop_next_process(stopped, settings, turn)?
             }
-            RestartState::Until { at, then } if now >= *at => {
+            RestartState::WaitingUntil { at, then } if now >= *at => {
                 let then = *then;
-                if then == DelayedRestartAction::Look {
+                if then == DelayedRestartAction::PollForReady {
                     self.enter_phase(Some(StepPhase::Joining), turn);
                 }
-                if then.runs_shell_command() && !self.launch.has_elapsed(settings.command_time, turn) {
+                if then.runs_shell_command() && !self.startup_delay.has_elapsed(settings.command_startup_delay, turn) {
                     return None;
                 }
                 self.perform_action(then, settings, turn)
             }
-            RestartState::Ready { looks } if looks.ticks_at(now) && ready => match settings.drain {
+            RestartState::AwaitingReady { poll: looks } if looks.ticks_at(now) && ready => match settings.drain {
                 Some(_) => {
                     self.enter_phase(None, turn);
                     RestartState::Uncordon
                 }
-                None => RestartState::Settle,
+                None => RestartState::StartSoak,
             },
             RestartState::Uncordon => {
-                if !self.launch.has_elapsed(settings.command_time, turn) {
+                if !self.startup_delay.has_elapsed(settings.command_startup_delay, turn) {
                     return None;
                 }
                 RestartState::Uncordoning(turn.give(Command::Uncordon(self.node)))
             }
             RestartState::Uncordoning(order) => match turn.answer(*order)? {
-                Ok(()) => RestartState::Settle,
+                Ok(()) => RestartState::StartSoak,
                 Err(error) => return Some(Err(format!("unable to uncordon node {}: {}", self.label, error.name()))),
             },
-            RestartState::Settle => {
+            RestartState::StartSoak => {
                 self.enter_phase(Some(StepPhase::Soak), turn);
-                RestartState::Until { at: now + settings.worker_pause, then: DelayedRestartAction::Over }
+                RestartState::WaitingUntil { at: now + settings.worker_pause, then: DelayedRestartAction::Finish }
             }
-            RestartState::Until { .. } | RestartState::Ready { .. } | RestartState::Over => return None,
+            RestartState::WaitingUntil { .. } | RestartState::AwaitingReady { .. } | RestartState::Finished => {
+                return None;
+            }
         };
         Some(Ok(stage))
     }
@@ -180,22 +188,24 @@ impl WorkerRestart {
         turn: &mut Turn<'_, '_>,
     ) -> RestartState {
         let start = |process| Command::StartNodeProcess { node: self.node, process };
-        let at = turn.now() + settings.service_start;
+        let at = turn.now() + settings.service_start_time;
         match action {
-            DelayedRestartAction::Runtime => {
+            DelayedRestartAction::StartRuntime => {
                 self.install_new_version(turn);
-                RestartState::Until { at, then: DelayedRestartAction::Kubelet }
+                RestartState::WaitingUntil { at, then: DelayedRestartAction::StartKubelet }
             }
-            DelayedRestartAction::Kubelet => {
+            DelayedRestartAction::StartKubelet => {
                 turn.give(start(NodeProcess::Kubelet));
-                RestartState::Until { at, then: DelayedRestartAction::Proxy }
+                RestartState::WaitingUntil { at, then: DelayedRestartAction::StartKubeProxy }
             }
-            DelayedRestartAction::Proxy => {
+            DelayedRestartAction::StartKubeProxy => {
                 turn.give(start(NodeProcess::Proxy));
-                RestartState::Until { at, then: DelayedRestartAction::Look }
+                RestartState::WaitingUntil { at, then: DelayedRestartAction::PollForReady }
             }
-            DelayedRestartAction::Look => RestartState::Ready { looks: Poll { phase: turn.now(), period: READY_POLL } },
-            DelayedRestartAction::Over => RestartState::Over,
+            DelayedRestartAction::PollForReady => {
+                RestartState::AwaitingReady { poll: Poll { phase: turn.now(), period: NODE_READY_POLL_INTERVAL } }
+            }
+            DelayedRestartAction::Finish => RestartState::Finished,
         }
     }
 
@@ -207,19 +217,19 @@ impl WorkerRestart {
         turn: &mut Turn<'_, '_>,
     ) -> Option<RestartState> {
         self.enter_phase(Some(StepPhase::Transition), turn);
-        let Some(process) = STOP_ORDER.get(stopped_count) else {
-            return Some(RestartState::Until {
-                at: turn.now() + settings.worker_down,
-                then: DelayedRestartAction::Runtime,
+        let Some(process) = PROCESS_STOP_ORDER.get(stopped_count) else {
+            return Some(RestartState::WaitingUntil {
+                at: turn.now() + settings.worker_downtime,
+                then: DelayedRestartAction::StartRuntime,
             });
         };
-        if !self.launch.has_elapsed(settings.command_time, turn) {
+        if !self.startup_delay.has_elapsed(settings.command_startup_delay, turn) {
             return None;
         }
         if let Some(process) = *process {
             turn.give(Command::StopNodeProcess { node: self.node, process });
         }
-        Some(RestartState::Stop(stopped_count + 1))
+        Some(RestartState::StoppingProcesses(stopped_count + 1))
     }
 
     fn install_new_version(&self, turn: &mut Turn<'_, '_>) {
@@ -237,16 +247,16 @@ impl WorkerRestart {
 
     /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
-        if self.launch.register_wakeup(turn) {
+        if self.startup_delay.register_wakeup(turn) {
             return;
         }
-        match &self.stage {
+        match &self.state {
             RestartState::Drain(drain) => drain.arm(turn),
-            RestartState::Until { at, .. } => {
+            RestartState::WaitingUntil { at, .. } => {
                 turn.until(*at);
                 turn.blocked(NotYet::Pause);
             }
-            RestartState::Ready { looks } => {
+            RestartState::AwaitingReady { poll: looks } => {
                 turn.blocked(NotYet::Gate(format!("node {} is not Ready", self.label)));
                 turn.poll(*looks, Sight::Machines);
                 // A change already seen between two polls is not notified again, so set a timer for the next poll.
@@ -255,11 +265,11 @@ impl WorkerRestart {
                 }
             }
             RestartState::Begin
-            | RestartState::Stop(_)
+            | RestartState::StoppingProcesses(_)
             | RestartState::Uncordon
             | RestartState::Uncordoning(_)
-            | RestartState::Settle
-            | RestartState::Over => {
+            | RestartState::StartSoak
+            | RestartState::Finished => {
                 if turn.seen.api.is_err() {
                     turn.blocked(NotYet::ApiSilent);
                 }

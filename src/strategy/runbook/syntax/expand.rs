@@ -2,39 +2,39 @@
 
 use std::collections::BTreeMap;
 
-use super::lexer::{CONTINUATION, Word, WordPart, is_variable_name};
+use super::lexer::{LINE_CONTINUATION, Word, WordPart, is_variable_name};
 use super::parser::{ForLoop, ShellCommand, Statement, parse};
 use super::{FaultCommand, Runbook, Step, SyntaxError};
-use crate::base::{ColdSort, Id};
+use crate::base::{DynSort, Id};
 use crate::config::escape::shell_quote;
 use crate::strategy::runbook::tools::{self, RunbookAction, UsageError};
 use crate::world::ids::FaultId;
 
 /// The most text that expansion may produce, in bytes. A kubeadm upgrade of 5,000 nodes needs about a fifth of it.
 const MAX_EXPANDED_BYTES: usize = 32 << 20;
-/// What each command and loop iteration counts towards [`MAX_EXPANDED_BYTES`], in addition to its words.
-const BYTES_PER_COMMAND: usize = 64;
+/// Bytes that each command and loop iteration counts towards [`MAX_EXPANDED_BYTES`], in addition to its words.
+const EXPANSION_OVERHEAD_BYTES_PER_COMMAND: usize = 64;
 /// The deepest nesting of `ssh` commands, which bounds the recursion.
 const MAX_SSH_DEPTH: usize = 3;
 
 /// The `ssh` options without a value that do not affect the simulation.
-const SSH_SWITCHES: [&str; 6] = ["-t", "-tt", "-T", "-n", "-q", "-A"];
+const IGNORED_SSH_FLAGS_WITHOUT_VALUE: [&str; 6] = ["-t", "-tt", "-T", "-n", "-q", "-A"];
 /// The `ssh` options with a value that do not affect the simulation.
-const SSH_OPTIONS: [&str; 5] = ["-i", "-l", "-p", "-o", "-J"];
+const IGNORED_SSH_FLAGS_WITH_VALUE: [&str; 5] = ["-i", "-l", "-p", "-o", "-J"];
 /// The arguments of `sudo` that only open a root shell or keep the environment.
-const SUDO_ARGUMENTS: [&str; 6] = ["-i", "-s", "-E", "-n", "su", "-"];
+const IGNORED_SUDO_ARGUMENTS: [&str; 6] = ["-i", "-s", "-E", "-n", "su", "-"];
 
 /// The state of one shell: the operator's, or one that `ssh` starts for a command.
 #[derive(Default)]
 struct ShellState {
-    /// A value of `None` comes from a line with an error. Commands that use it report no further error.
+    /// Shell variables by name. The value is `None` if the assignment had an error; using it reports no further error.
     variables: BTreeMap<String, Option<String>>,
     /// The node on which commands run.
     host: Option<String>,
     /// In a shell that `ssh` starts, the byte offset of the end of the outermost `ssh` command.
-    outer_end: Option<usize>,
+    outermost_ssh_end_offset: Option<usize>,
     /// The number of `ssh` commands around this shell.
-    depth: usize,
+    ssh_depth: usize,
     /// The number of shells that `sudo -i` has opened on the node, each of which takes one `exit`.
     root_shells: usize,
 }
@@ -42,8 +42,8 @@ struct ShellState {
 #[derive(Default)]
 struct RunbookExpander {
     runbook: Runbook,
-    /// The work done so far, which is limited to [`MAX_EXPANDED_BYTES`].
-    bytes: usize,
+    /// Bytes of expanded text so far, including a per-command overhead. Limited to [`MAX_EXPANDED_BYTES`].
+    expanded_bytes: usize,
 }
 
 /// Where a command is in the runbook's text.
@@ -53,16 +53,16 @@ struct CommandPosition {
     /// The line on which the command's last word starts.
     last_line: usize,
     /// The byte offset just past the command.
-    end: usize,
+    end_offset: usize,
 }
 
 pub(super) fn expand_runbook(text: &str) -> Runbook {
     let (mut expander, mut shell) = (RunbookExpander::default(), ShellState::default());
     let statements = parse(text, 1, &mut expander.runbook.errors);
     expander.expand_statements(&statements, &mut shell, false);
-    let mut runbook = Runbook { session: shell.host, ..expander.runbook };
-    // A loop repeats the errors of its body.
-    runbook.errors.cold_sort_by_key(|error| error.line);
+    let mut runbook = Runbook { open_ssh_host: shell.host, ..expander.runbook };
+    // An unrolled loop reports its body's errors once per iteration, so keep only one error per line.
+    runbook.errors.dyn_sort_by_key(|error| error.line);
     runbook.errors.dedup_by_key(|error| error.line);
     runbook
 }
@@ -72,22 +72,22 @@ impl RunbookExpander {
         self.runbook.errors.push(SyntaxError::new(line, usage.message, &usage.help));
     }
 
-    /// Counts `bytes` of work, and returns whether the total is still within the limit.
-    fn charge_expansion_budget(&mut self, bytes: usize, line: usize) -> bool {
-        let was_within = self.bytes <= MAX_EXPANDED_BYTES;
-        self.bytes = self.bytes.saturating_add(bytes);
-        if was_within && self.bytes > MAX_EXPANDED_BYTES {
+    /// Adds `bytes` to the expanded size of the runbook. Returns whether the total is still within the limit.
+    fn try_count_expanded_bytes(&mut self, bytes: usize, line: usize) -> bool {
+        let was_within = self.expanded_bytes <= MAX_EXPANDED_BYTES;
+        self.expanded_bytes = self.expanded_bytes.saturating_add(bytes);
+        if was_within && self.expanded_bytes > MAX_EXPANDED_BYTES {
             let message = format!("the runbook's loops and variables expand to over {} MiB", MAX_EXPANDED_BYTES >> 20);
             self.report_error(line, UsageError::new(message, "use shorter lists or fewer nested loops"));
         }
-        self.bytes <= MAX_EXPANDED_BYTES
+        self.expanded_bytes <= MAX_EXPANDED_BYTES
     }
 
     /// Makes the runbook continue after the steps from index `first_step` on if one of them fails.
     fn tolerate_failures_since(&mut self, first_step: usize) {
         let next = self.runbook.steps.len();
         for step in &mut self.runbook.steps[first_step..] {
-            step.on_failure.get_or_insert(next);
+            step.next_step_on_failure.get_or_insert(next);
         }
     }
 
@@ -127,7 +127,7 @@ impl RunbookExpander {
         let items: Vec<Option<String>> = items.map_or(vec![None], |items| items.into_iter().map(Some).collect());
         let count = items.len();
         for (index, item) in items.into_iter().enumerate() {
-            if !self.charge_expansion_budget(BYTES_PER_COMMAND, for_loop.line) {
+            if !self.try_count_expanded_bytes(EXPANSION_OVERHEAD_BYTES_PER_COMMAND, for_loop.line) {
                 return;
             }
             let first = self.runbook.steps.len();
@@ -146,7 +146,7 @@ impl RunbookExpander {
             WordPart::Variable { name, .. } => {
                 let value = shell.variables.get(name);
                 if value.is_none() {
-                    let help = match shell.outer_end {
+                    let help = match shell.outermost_ssh_end_offset {
                         Some(_) => "the node does not know your variables; use double quotes around the command",
                         None => "assign it on an earlier line; a runbook does not read the environment",
                     };
@@ -155,7 +155,7 @@ impl RunbookExpander {
                 value?.as_ref()?
             }
         };
-        self.charge_expansion_budget(text.len(), line).then_some(text)
+        self.try_count_expanded_bytes(text.len(), line).then_some(text)
     }
 
     /// Expands words, and splits their unquoted variables at white space. `None` after an error.
@@ -169,7 +169,7 @@ impl RunbookExpander {
                     field.get_or_insert_default().push_str(text);
                     continue;
                 }
-                for (index, piece) in text.replace(CONTINUATION, "").split(char::is_whitespace).enumerate() {
+                for (index, piece) in text.replace(LINE_CONTINUATION, "").split(char::is_whitespace).enumerate() {
                     fields.extend(field.take_if(|_| index > 0));
                     if !piece.is_empty() {
                         field.get_or_insert_default().push_str(piece);
@@ -190,7 +190,7 @@ impl RunbookExpander {
 
     fn expand_simple_command(&mut self, words: &[Word], shell: &mut ShellState, may_fail: bool) {
         let (Some(first), Some(last)) = (words.first(), words.last()) else { return };
-        if !self.charge_expansion_budget(BYTES_PER_COMMAND, first.line) {
+        if !self.try_count_expanded_bytes(EXPANSION_OVERHEAD_BYTES_PER_COMMAND, first.line) {
             return;
         }
         let assignments = if first.is_keyword("export") { &words[1..] } else { words };
@@ -202,8 +202,11 @@ impl RunbookExpander {
         let Some(fields) = self.expand_words(words, shell) else { return };
         let opens_root_shell = strip_sudo_and_env(&fields).is_empty() && fields.iter().any(|word| word == "sudo");
         shell.root_shells += usize::from(opens_root_shell && shell.host.is_some());
-        let at =
-            CommandPosition { line: first.line, last_line: last.line, end: shell.outer_end.unwrap_or(last.range.end) };
+        let at = CommandPosition {
+            line: first.line,
+            last_line: last.line,
+            end_offset: shell.outermost_ssh_end_offset.unwrap_or(last.range.end),
+        };
         if let Err(usage) = self.add_command(strip_sudo_and_env(&fields), at, shell, may_fail) {
             self.report_error(at.line, usage);
         }
@@ -217,7 +220,7 @@ impl RunbookExpander {
         may_fail: bool,
     ) -> Result<(), UsageError> {
         let Some((program, arguments)) = words.split_first() else { return Ok(()) };
-        let words: Vec<String> = words.iter().map(|word| word.replace(CONTINUATION, "")).collect();
+        let words: Vec<String> = words.iter().map(|word| word.replace(LINE_CONTINUATION, "")).collect();
         let (name, action) = match program.as_str() {
             "set" => return check_shell_options(arguments),
             "ssh" => return self.expand_ssh(arguments, at, shell, may_fail),
@@ -225,23 +228,27 @@ impl RunbookExpander {
                 shell.root_shells -= 1;
                 return Ok(());
             }
-            "exit" | "logout" if arguments.is_empty() && shell.outer_end.is_none() && shell.host.is_some() => {
+            "exit" | "logout"
+                if arguments.is_empty() && shell.outermost_ssh_end_offset.is_none() && shell.host.is_some() =>
+            {
                 shell.host = None;
                 return Ok(());
             }
             "fault" => {
-                self.runbook.faults.push(FaultCommand { line: at.line, keys: parse_fault_arguments(&words[1..])? });
+                self.runbook
+                    .faults
+                    .push(FaultCommand { line: at.line, key_values: parse_fault_arguments(&words[1..])? });
                 (program.clone(), RunbookAction::Fault(FaultId::from_index(self.runbook.faults.len() - 1)))
             }
             _ => tools::parse(&words, shell.host.is_some())?,
         };
-        let ends_session = action.closes_ssh_session() && shell.outer_end.is_none();
-        // A fault is not a program, so it does not need the node of an open `ssh` session.
+        let ends_session = action.closes_ssh_session() && shell.outermost_ssh_end_offset.is_none();
+        // A `fault` command is a simulator directive, so it does not run on the node of an open `ssh` session.
         let host = shell.host.clone().filter(|_| !matches!(action, RunbookAction::Fault(_)));
         let prefix = host.iter().flat_map(|host| ["ssh", host]);
         let text: Vec<String> = prefix.chain(words.iter().map(String::as_str)).map(shell_quote).collect();
-        let (line, end, text) = (at.line, at.end, text.join(" "));
-        self.runbook.steps.push(Step { line, end, name, text, host, action, on_failure: None });
+        let (line, end, text) = (at.line, at.end_offset, text.join(" "));
+        self.runbook.steps.push(Step { line, end_offset: end, name, text, host, action, next_step_on_failure: None });
         if ends_session {
             (shell.host, shell.root_shells) = (None, 0);
         }
@@ -257,22 +264,34 @@ impl RunbookExpander {
     ) -> Result<(), UsageError> {
         let (destination, command) = split_ssh_arguments(arguments)?;
         let host = destination.rsplit('@').next().unwrap_or(destination).to_owned();
-        if shell.depth == MAX_SSH_DEPTH || command.is_empty() && shell.host.is_some() {
+        if shell.ssh_depth == MAX_SSH_DEPTH || command.is_empty() && shell.host.is_some() {
             return Err(UsageError::new("an `ssh` session is already open", "close it with `exit` first"));
         }
         if command.is_empty() {
             let (name, text) = ("ssh".to_owned(), format!("ssh {}", shell_quote(&host)));
             shell.host = Some(host);
             let (host, action) = (shell.host.clone(), RunbookAction::Nothing);
-            self.runbook.steps.push(Step { line: at.line, end: at.end, name, text, host, action, on_failure: None });
+            self.runbook.steps.push(Step {
+                line: at.line,
+                end_offset: at.end_offset,
+                name,
+                text,
+                host,
+                action,
+                next_step_on_failure: None,
+            });
             return Ok(());
         }
         // ssh joins its arguments, and the node's shell splits them again.
         let command = command.join(" ");
         let first_line = if command.contains('\n') { at.last_line } else { at.line };
         let statements = parse(&command, first_line, &mut self.runbook.errors);
-        let mut remote =
-            ShellState { host: Some(host), outer_end: Some(at.end), depth: shell.depth + 1, ..ShellState::default() };
+        let mut remote = ShellState {
+            host: Some(host),
+            outermost_ssh_end_offset: Some(at.end_offset),
+            ssh_depth: shell.ssh_depth + 1,
+            ..ShellState::default()
+        };
         self.expand_statements(&statements, &mut remote, may_fail);
         Ok(())
     }
@@ -294,12 +313,12 @@ fn strip_sudo_and_env(words: &[String]) -> &[String] {
     let prefixes = words.iter().take_while(|word| {
         is_after_sudo |= *word == "sudo";
         let sets_variable = word.split_once('=').is_some_and(|(name, _)| is_variable_name(name));
-        sets_variable || *word == "sudo" || is_after_sudo && SUDO_ARGUMENTS.contains(&word.as_str())
+        sets_variable || *word == "sudo" || is_after_sudo && IGNORED_SUDO_ARGUMENTS.contains(&word.as_str())
     });
     &words[prefixes.count()..]
 }
 
-/// Accepts the options of `set` that describe what a runbook does anyway.
+/// Accepts only the `set` options that do not change how a runbook runs, such as `-e`, `-u` and `-o pipefail`.
 fn check_shell_options(arguments: &[String]) -> Result<(), UsageError> {
     let is_implied = |word: &&String| match word.strip_prefix('-') {
         Some(letters) => letters.chars().all(|letter| "euxo".contains(letter)),
@@ -313,28 +332,34 @@ fn check_shell_options(arguments: &[String]) -> Result<(), UsageError> {
 
 /// The destination of `ssh`, and the words of the command to run there.
 fn split_ssh_arguments(mut arguments: &[String]) -> Result<(&str, &[String]), UsageError> {
-    const HELP: &str = "write `ssh NODE COMMAND`, or `ssh NODE` followed by commands and `exit`";
+    const SSH_USAGE_HELP: &str = "write `ssh NODE COMMAND`, or `ssh NODE` followed by commands and `exit`";
     let mut destination = None;
     loop {
         arguments = match arguments {
-            [switch, rest @ ..] if SSH_SWITCHES.contains(&switch.as_str()) || switch == "--" => rest,
-            [option, _, rest @ ..] if SSH_OPTIONS.contains(&option.as_str()) => rest,
-            [option, rest @ ..] if option.len() > 2 && SSH_OPTIONS.iter().any(|flag| option.starts_with(flag)) => rest,
+            [switch, rest @ ..] if IGNORED_SSH_FLAGS_WITHOUT_VALUE.contains(&switch.as_str()) || switch == "--" => rest,
+            [option, _, rest @ ..] if IGNORED_SSH_FLAGS_WITH_VALUE.contains(&option.as_str()) => rest,
+            [option, rest @ ..]
+                if option.len() > 2 && IGNORED_SSH_FLAGS_WITH_VALUE.iter().any(|flag| option.starts_with(flag)) =>
+            {
+                rest
+            }
             [option, ..] if option.starts_with('-') => {
-                return Err(UsageError::new(format!("`ssh {option}` is not supported"), HELP));
+                return Err(UsageError::new(format!("`ssh {option}` is not supported"), SSH_USAGE_HELP));
             }
             [node, rest @ ..] if destination.is_none() => {
                 destination = Some(node.as_str());
                 rest
             }
-            command => return Ok((destination.ok_or_else(|| UsageError::new("`ssh` needs a node", HELP))?, command)),
+            command => {
+                return Ok((destination.ok_or_else(|| UsageError::new("`ssh` needs a node", SSH_USAGE_HELP))?, command));
+            }
         };
     }
 }
 
 /// Converts the arguments of `fault KIND [TARGET] [KEY=VALUE...]` to the keys of a `[[fault]]` table.
 fn parse_fault_arguments(arguments: &[String]) -> Result<Vec<(String, String)>, UsageError> {
-    const HELP: &str = "write `fault KIND [TARGET] [KEY=VALUE...]`, as in `fault node-power-off workers-1 lasting=5m`; \
+    const FAULT_USAGE_HELP: &str = "write `fault KIND [TARGET] [KEY=VALUE...]`, as in `fault node-power-off workers-1 lasting=5m`; \
                         `rollproof list faults` lists the kinds";
     let mut positional = ["kind", "target"].into_iter();
     let mut keys: Vec<(String, String)> = Vec::new();
@@ -345,11 +370,11 @@ fn parse_fault_arguments(arguments: &[String]) -> Result<Vec<(String, String)>, 
             Some(("target", "each")) | None => {
                 return Err(UsageError::new(
                     format!("`fault` injects one fault at once, and does not take `{word}`"),
-                    HELP,
+                    FAULT_USAGE_HELP,
                 ));
             }
             Some((key, value)) => keys.push((key.to_owned(), value.to_owned())),
         }
     }
-    if keys.is_empty() { Err(UsageError::new("`fault` needs a fault kind", HELP)) } else { Ok(keys) }
+    if keys.is_empty() { Err(UsageError::new("`fault` needs a fault kind", FAULT_USAGE_HELP)) } else { Ok(keys) }
 }

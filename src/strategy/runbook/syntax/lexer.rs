@@ -4,14 +4,14 @@
 
 use super::SyntaxError;
 
-/// A piece of a word.
+/// A segment of a shell word: literal text or a variable reference.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum WordPart {
     Text { text: String, is_quoted: bool },
     Variable { name: String, is_quoted: bool },
 }
 
-/// A word before its variables are expanded.
+/// A shell word before its variables are expanded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Word {
     pub(super) parts: Vec<WordPart>,
@@ -34,7 +34,7 @@ pub(super) enum Token {
 
 /// A backslash and a newline. Inside double quotes they stay in the word, so that a command for `ssh` keeps its line
 /// numbers.
-pub(super) const CONTINUATION: &str = "\\\n";
+pub(super) const LINE_CONTINUATION: &str = "\\\n";
 
 impl Word {
     /// Whether the word is exactly this unquoted text.
@@ -68,9 +68,9 @@ fn is_name_char(c: char) -> bool {
 
 /// Splits `text`, whose first line has the number `first_line`. Each token comes with its line.
 pub(super) fn tokenize(text: &str, first_line: usize, errors: &mut Vec<SyntaxError>) -> Vec<(Token, usize)> {
-    let mut lexer = Lexer { text, at: 0, line: first_line, errors };
+    let mut lexer = Lexer { text, byte_offset: 0, line: first_line, errors };
     let mut tokens = Vec::new();
-    while lexer.at < text.len() {
+    while lexer.byte_offset < text.len() {
         let line = lexer.line;
         tokens.extend(lexer.lex_token().map(|token| (token, line)));
     }
@@ -80,19 +80,19 @@ pub(super) fn tokenize(text: &str, first_line: usize, errors: &mut Vec<SyntaxErr
 struct Lexer<'t> {
     text: &'t str,
     /// Byte offset of the next character.
-    at: usize,
+    byte_offset: usize,
     line: usize,
     errors: &'t mut Vec<SyntaxError>,
 }
 
 impl<'t> Lexer<'t> {
     fn rest(&self) -> &'t str {
-        &self.text[self.at..]
+        &self.text[self.byte_offset..]
     }
 
     fn advance(&mut self, bytes: usize) -> &'t str {
         let taken = &self.rest()[..bytes];
-        self.at += bytes;
+        self.byte_offset += bytes;
         self.line += taken.matches('\n').count();
         taken
     }
@@ -111,7 +111,7 @@ impl<'t> Lexer<'t> {
 
     fn eat_continuation(&mut self) -> bool {
         let line = self.line;
-        let is_continued = self.eat(CONTINUATION) || self.eat("\\\r\n");
+        let is_continued = self.eat(LINE_CONTINUATION) || self.eat("\\\r\n");
         if is_continued && self.rest().is_empty() {
             self.errors.push(SyntaxError::incomplete(line, "the last line ends with a backslash"));
         }
@@ -137,7 +137,8 @@ impl<'t> Lexer<'t> {
     }
 
     fn lex_word(&mut self) -> Word {
-        let mut word = Word { parts: Vec::new(), line: self.line, range: self.at..self.at, is_valid: true };
+        let mut word =
+            Word { parts: Vec::new(), line: self.line, range: self.byte_offset..self.byte_offset, is_valid: true };
         while let Some(next) = self.rest().chars().next() {
             let rest = self.rest();
             match next {
@@ -159,7 +160,7 @@ impl<'t> Lexer<'t> {
                 _ => word.push_text(self.next_char(), false),
             }
         }
-        word.range.end = self.at;
+        word.range.end = self.byte_offset;
         word
     }
 
@@ -198,7 +199,7 @@ impl<'t> Lexer<'t> {
             if self.rest().starts_with(['$', '`']) {
                 self.lex_expansion(word, true);
             } else if self.eat_continuation() {
-                word.push_text(CONTINUATION, true);
+                word.push_text(LINE_CONTINUATION, true);
             } else if self.eat("\\") {
                 let escapes = self.rest().starts_with(['"', '$', '`', '\\']);
                 word.push_text(if escapes { self.next_char() } else { "\\" }, true);

@@ -10,18 +10,17 @@ use std::ops::Range;
 use super::tools::RunbookAction;
 
 /// The largest runbook, in bytes.
-pub(crate) const MAX_BYTES: usize = 1 << 20;
+pub(crate) const MAX_RUNBOOK_BYTES: usize = 1 << 20;
 
-/// A parsed runbook.
 #[derive(Debug, Default)]
 pub(crate) struct Runbook {
     pub(crate) steps: Vec<Step>,
     /// The `fault` commands, in order. Their indices are their ids among the scenario's faults.
     pub(crate) faults: Vec<FaultCommand>,
-    /// The mistakes, in order of their lines. A runbook that has any is never simulated.
+    /// The runbook's errors, sorted by line. A runbook with errors is never simulated.
     pub(crate) errors: Vec<SyntaxError>,
     /// The node of the `ssh` session that is still open after the last line.
-    pub(crate) session: Option<String>,
+    pub(crate) open_ssh_host: Option<String>,
 }
 
 /// One command of a runbook, after expansion.
@@ -30,7 +29,7 @@ pub(crate) struct Step {
     /// The 1-based line on which the command starts.
     pub(crate) line: usize,
     /// The byte offset at which a further argument can be inserted into the runbook's text.
-    pub(crate) end: usize,
+    pub(crate) end_offset: usize,
     /// The program and its subcommands, such as `kubectl drain`.
     pub(crate) name: String,
     /// The whole command as shell words.
@@ -39,15 +38,15 @@ pub(crate) struct Step {
     pub(crate) host: Option<String>,
     pub(crate) action: RunbookAction,
     /// The index of the step with which the runbook continues if this one fails. `None` stops the runbook.
-    pub(crate) on_failure: Option<usize>,
+    pub(crate) next_step_on_failure: Option<usize>,
 }
 
-/// A `fault` command. Only the scenario can check it, because strategies do not know the fault kinds.
+/// A runbook's `fault` command. It is validated with the scenario, because strategy code cannot see the fault kinds.
 #[derive(Clone, Debug)]
 pub(crate) struct FaultCommand {
     pub(crate) line: usize,
     /// The keys and values of the equivalent `[[fault]]` table, without its trigger.
-    pub(crate) keys: Vec<(String, String)>,
+    pub(crate) key_values: Vec<(String, String)>,
 }
 
 /// A line that cannot be simulated.
@@ -73,8 +72,8 @@ impl SyntaxError {
 
 impl Runbook {
     pub(crate) fn parse(text: &str) -> Runbook {
-        if text.len() > MAX_BYTES {
-            let message = format!("the runbook is larger than {} MiB", MAX_BYTES >> 20);
+        if text.len() > MAX_RUNBOOK_BYTES {
+            let message = format!("the runbook is larger than {} MiB", MAX_RUNBOOK_BYTES >> 20);
             let errors = vec![SyntaxError::new(1, message, "use `for` loops for repeated commands")];
             return Runbook { errors, ..Runbook::default() };
         }

@@ -39,7 +39,7 @@ pub(super) struct ForLoop {
 /// Parses `text`, whose first line has the number `first_line`.
 pub(super) fn parse(text: &str, first_line: usize, errors: &mut Vec<SyntaxError>) -> Vec<Statement> {
     let tokens = tokenize(text, first_line, errors).into_iter().peekable();
-    Parser { tokens, line: first_line, end: 0, depth: 0, errors }.parse_statements()
+    Parser { tokens, line: first_line, end_offset: 0, loop_depth: 0, errors }.parse_statements()
 }
 
 struct Parser<'e> {
@@ -47,9 +47,9 @@ struct Parser<'e> {
     /// The line of the last consumed token.
     line: usize,
     /// The byte offset just past the last consumed word.
-    end: usize,
+    end_offset: usize,
     /// The number of loops around the current position.
-    depth: usize,
+    loop_depth: usize,
     errors: &'e mut Vec<SyntaxError>,
 }
 
@@ -58,7 +58,7 @@ impl Parser<'_> {
         let (token, line) = self.tokens.next_if(|(token, _)| is_wanted(token))?;
         self.line = line;
         if let Token::Word(word) = &token {
-            self.end = word.range.end;
+            self.end_offset = word.range.end;
         }
         Some(token)
     }
@@ -97,7 +97,7 @@ impl Parser<'_> {
     fn parse_statements(&mut self) -> Vec<Statement> {
         let mut statements = Vec::new();
         while self.skip_separators()
-            && !(self.depth > 0 && self.peek_word().is_some_and(|word| word.is_keyword("done")))
+            && !(self.loop_depth > 0 && self.peek_word().is_some_and(|word| word.is_keyword("done")))
         {
             statements.push(self.parse_statement());
         }
@@ -105,7 +105,7 @@ impl Parser<'_> {
     }
 
     fn parse_statement(&mut self) -> Statement {
-        let start = self.peek_word().map(|word| word.range.start).unwrap_or(self.end);
+        let start = self.peek_word().map(|word| word.range.start).unwrap_or(self.end_offset);
         let mut commands = Vec::from_iter(self.parse_command());
         while self.eat(&Token::And) && self.expect_command_after("&&") {
             commands.extend(self.parse_command());
@@ -119,7 +119,7 @@ impl Parser<'_> {
             self.report_error(self.line, "expected the end of the command", "start the next command on a new line");
             while self.next_if(|next| *next != Token::Separator).is_some() {}
         }
-        Statement { commands, may_fail, range: start..self.end }
+        Statement { commands, may_fail, range: start..self.end_offset }
     }
 
     /// Whether more text follows the operator that was just consumed. Reports an error if not.
@@ -149,7 +149,7 @@ impl Parser<'_> {
 
     /// Parses the body of the loop whose first words are `header`.
     fn parse_loop(&mut self, header: &[Word]) -> Option<ForLoop> {
-        const HELP: &str = "write a loop as `for NAME in A B C; do COMMANDS; done`";
+        const FOR_LOOP_USAGE_HELP: &str = "write a loop as `for NAME in A B C; do COMMANDS; done`";
         let line = header.first()?.line;
         let variable = header.get(1).and_then(Word::as_unquoted_literal).filter(|name| is_variable_name(name));
         let items = match header {
@@ -159,22 +159,22 @@ impl Parser<'_> {
             _ => None,
         };
         if items.is_none() {
-            self.report_error(line, "only `for` loops over a literal list are supported", HELP);
+            self.report_error(line, "only `for` loops over a literal list are supported", FOR_LOOP_USAGE_HELP);
         }
         if !self.skip_separators() {
             self.errors.push(SyntaxError::incomplete(line, "the loop has no `do`"));
             return None;
         }
-        if self.depth == MAX_LOOP_DEPTH {
-            self.report_error(line, &format!("loops are nested more than {MAX_LOOP_DEPTH} deep"), HELP);
+        if self.loop_depth == MAX_LOOP_DEPTH {
+            self.report_error(line, &format!("loops are nested more than {MAX_LOOP_DEPTH} deep"), FOR_LOOP_USAGE_HELP);
             return None;
         }
         if !self.eat_keyword("do") {
-            self.report_error(line, "the loop has no `do`", HELP);
+            self.report_error(line, "the loop has no `do`", FOR_LOOP_USAGE_HELP);
         }
-        self.depth += 1;
+        self.loop_depth += 1;
         let body = self.parse_statements();
-        self.depth -= 1;
+        self.loop_depth -= 1;
         if !self.eat_keyword("done") {
             self.errors.push(SyntaxError::incomplete(line, "the loop has no `done`"));
         }

@@ -4,14 +4,14 @@ use super::arguments::{Arguments, UsageError, parse_version};
 use super::ssh;
 use crate::base::{Time, Version};
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, ExitResult, RunningCommand, StartResult, continue_with,
+    CommandContext, CommandError, ExitResult, RunningCommand, StartResult, continue_as_running_command,
 };
 use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
 use crate::world::messages::fact::{StepPhase, Unit};
 
 /// The exit code of every apt error. Source: apt-get(8), "Diagnostics".
-const APT_ERROR: u8 = 100;
+const APT_ERROR_EXIT_CODE: u8 = 100;
 
 /// The names of the packages, in the order of [`Package`].
 const PACKAGE_NAMES: [&str; 3] = ["kubeadm", "kubelet", "kubectl"];
@@ -43,9 +43,9 @@ pub(crate) struct NodePackages {
 }
 
 impl NodePackages {
-    /// The packages of `node`. At first, all have the version of its kubelet.
+    /// Returns the package state of `node`. Initially, every package has the version of the node's kubelet.
     fn of_node_mut<'c>(node: NodeId, context: &'c mut CommandContext<'_, '_, '_>) -> &'c mut NodePackages {
-        let versions = [context.turn.seen.instance(node).version; 3];
+        let versions = [context.actor_context.seen.instance(node).version; 3];
         context.state.packages.entry(node).or_insert(NodePackages { versions, is_held: [false; 3] })
     }
 
@@ -89,13 +89,13 @@ pub(crate) enum AptCommand {
 #[derive(Debug)]
 pub(crate) struct InstallCommand {
     packages: Vec<(Package, RequestedVersion)>,
-    /// Whether held packages and downgrades are errors. Without `-y`, apt asks, and the operator is assumed to agree.
+    /// Whether changing a held package is an error. Without `-y`, apt prompts, and the operator is assumed to agree.
     refuses_held: bool,
     refuses_downgrade: bool,
 }
 
 pub(super) fn parse(arguments: &mut Arguments) -> Result<AptCommand, UsageError> {
-    let verbs: &[&'static str] = match arguments.name.as_str() {
+    let verbs: &[&'static str] = match arguments.command_name.as_str() {
         "apt-mark" => &["hold", "unhold"],
         "apt-cache" => &["madison"],
         _ => &["update", "install"],
@@ -147,7 +147,7 @@ impl AptCommand {
                 }
             }
             AptCommand::Madison(packages) => {
-                let plane = &context.turn.seen.spec.control_plane;
+                let plane = &context.actor_context.seen.spec.control_plane;
                 let mut versions = vec![plane.to];
                 versions.extend(plane.hops.iter().rev().map(|(version, _)| *version).chain([plane.from]));
                 versions.dedup();
@@ -163,9 +163,10 @@ impl AptCommand {
 
 impl InstallCommand {
     fn start(&self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> StartResult {
-        let (installed, target) = (*NodePackages::of_node_mut(node, context), context.turn.seen.spec.control_plane.to);
+        let (installed, target) =
+            (*NodePackages::of_node_mut(node, context), context.actor_context.seen.spec.control_plane.to);
         let refuse = |message: &str, fix: String| {
-            Err(CommandError { code: APT_ERROR, ..CommandError::new(message).with_fix(fix) })
+            Err(CommandError { exit_code: APT_ERROR_EXIT_CODE, ..CommandError::new(message).with_fix(fix) })
         };
         let mut changes = Vec::new();
         for (package, wanted) in &self.packages {
@@ -187,7 +188,12 @@ impl InstallCommand {
             return Ok(None);
         }
         context.enter_phase(Unit::Node(node), StepPhase::Premarked);
-        continue_with(RunningInstall { node, changes, until: context.turn.now() + context.config.install, order: None })
+        continue_as_running_command(RunningInstall {
+            node,
+            changes,
+            unpacked_at: context.actor_context.now() + context.config.package_install_time,
+            request_id: None,
+        })
     }
 }
 
@@ -196,26 +202,26 @@ struct RunningInstall {
     node: NodeId,
     changes: Vec<(Package, Version)>,
     /// When the packages have been downloaded and unpacked.
-    until: Time,
+    unpacked_at: Time,
     /// The ID of the command that completes the installation, once it is sent.
-    order: Option<u32>,
+    request_id: Option<u32>,
 }
 
 impl RunningCommand for RunningInstall {
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
-        context.sleep_until(self.until).then_some(())?;
+        context.sleep_until(self.unpacked_at).then_some(())?;
         let node = self.node;
         let kubelet = self.changes.iter().rfind(|(package, _)| *package == Package::Kubelet);
         let command = kubelet.map_or(Command::Connect(node), |&(_, version)| Command::InstallKubelet { node, version });
-        let order = *self.order.get_or_insert_with(|| context.turn.give(command));
-        if context.turn.answer(order)?.is_err() {
+        let order = *self.request_id.get_or_insert_with(|| context.actor_context.give(command));
+        if context.actor_context.answer(order)?.is_err() {
             return Some(Err(ssh::no_route_to_host_error(context.node_name(node))));
         }
         for &(package, version) in &self.changes {
             NodePackages::of_node_mut(node, context).versions[package as usize] = version;
             context.print(format!("Setting up {} ({version}-1.1) ...", package.name()));
         }
-        context.state.installed_by.extend(kubelet.map(|_| (node, context.command)));
+        context.state.kubelets_awaiting_restart.extend(kubelet.map(|_| (node, context.log_index)));
         Some(Ok(()))
     }
 }

@@ -1,4 +1,4 @@
-//! Reads a command's flags and operands. A flag that the command does not ask for is an error.
+//! Parses a runbook command's flags and operands. A flag that the command does not support is an error.
 
 use crate::base::{Span, Version};
 use crate::config::{nearest, quantity};
@@ -29,35 +29,35 @@ impl UsageError {
 /// The words of a command that have not been read yet.
 pub(super) struct Arguments {
     /// The program and the subcommands read so far.
-    pub(super) name: String,
+    pub(super) command_name: String,
     words: Vec<String>,
-    /// The flags that the command has asked for, to suggest in an error.
-    known: Vec<&'static str>,
+    /// The flags that the command's parser has looked for, offered as suggestions for an unknown flag.
+    known_flags: Vec<&'static str>,
 }
 
 impl Arguments {
     pub(super) fn new(program: &str, words: &[String]) -> Arguments {
-        Arguments { name: program.to_owned(), words: words.to_vec(), known: Vec::new() }
+        Arguments { command_name: program.to_owned(), words: words.to_vec(), known_flags: Vec::new() }
     }
 
     /// Takes the next subcommand, which must be one of `supported`.
     pub(super) fn take_subcommand(&mut self, supported: &[&'static str]) -> Result<&'static str, UsageError> {
         let Some(at) = self.words.iter().position(|word| !word.starts_with('-')) else {
             let help = format!("supported: {}", supported.join(", "));
-            return Err(UsageError::new(format!("`{}` needs a subcommand", self.name), help));
+            return Err(UsageError::new(format!("`{}` needs a subcommand", self.command_name), help));
         };
         let word = self.words.remove(at);
-        self.name = format!("{} {word}", self.name);
+        self.command_name = format!("{} {word}", self.command_name);
         supported
             .iter()
             .copied()
             .find(|known| *known == word)
-            .ok_or_else(|| UsageError::unsupported(&self.name, &word, supported))
+            .ok_or_else(|| UsageError::unsupported(&self.command_name, &word, supported))
     }
 
     /// Takes every value of the flag with these spellings, as in `--name=value`, `--name value` or `-nvalue`.
     pub(super) fn take_flag_values(&mut self, names: &[&'static str]) -> Result<Vec<String>, UsageError> {
-        self.known.extend(names.first());
+        self.known_flags.extend(names.first());
         let mut values = Vec::new();
         let mut words = std::mem::take(&mut self.words).into_iter();
         while let Some(word) = words.next() {
@@ -77,13 +77,13 @@ impl Arguments {
         Ok(values)
     }
 
-    /// Takes a flag's last value.
+    /// Consumes every occurrence of a flag and returns its last value.
     pub(super) fn take_flag_value(&mut self, names: &[&'static str]) -> Result<Option<String>, UsageError> {
         Ok(self.take_flag_values(names)?.pop())
     }
 
     /// Takes flags with values that do not affect the simulation, such as the paths of certificates.
-    pub(super) fn ignore_values(&mut self, flags: &[&'static str]) -> Result<(), UsageError> {
+    pub(super) fn skip_flags_with_values(&mut self, flags: &[&'static str]) -> Result<(), UsageError> {
         flags.iter().try_for_each(|flag| self.take_flag_values(&[*flag]).map(drop))
     }
 
@@ -99,7 +99,7 @@ impl Arguments {
 
     /// Takes a boolean flag, as in `--force` or `--force=false`. `None` if it is absent.
     pub(super) fn take_optional_bool(&mut self, names: &[&'static str]) -> Result<Option<bool>, UsageError> {
-        self.known.extend(names.first());
+        self.known_flags.extend(names.first());
         let mut found = None;
         for word in std::mem::take(&mut self.words) {
             let (name, value) = word.split_once('=').unwrap_or((&word, "true"));
@@ -127,22 +127,21 @@ impl Arguments {
     ) -> Result<Vec<String>, UsageError> {
         if let Some(word) = self.words.iter().find(|word| word.starts_with('-')) {
             let flag = word.split('=').next().unwrap_or(word);
-            return Err(UsageError::unsupported(&format!("{} {flag}", self.name), flag, &self.known));
+            return Err(UsageError::unsupported(&format!("{} {flag}", self.command_name), flag, &self.known_flags));
         }
         if !count.contains(&self.words.len()) {
             let help = "`rollproof guide runbooks` lists the supported commands";
-            return Err(UsageError::new(format!("`{}` takes {description}", self.name), help));
+            return Err(UsageError::new(format!("`{}` takes {description}", self.command_name), help));
         }
         Ok(std::mem::take(&mut self.words))
     }
 
-    /// Checks that nothing is left to read.
+    /// Fails if any command-line argument is left unconsumed.
     pub(super) fn expect_end(&mut self) -> Result<(), UsageError> {
         self.take_operands(0..=0, "no further arguments").map(drop)
     }
 }
 
-/// Parses a Kubernetes version.
 pub(super) fn parse_version(text: &str) -> Result<Version, UsageError> {
     let invalid = |_| UsageError::new(format!("`{text}` is not a Kubernetes version"), "use a version such as 1.34.2");
     text.parse().map_err(invalid)

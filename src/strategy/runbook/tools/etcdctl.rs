@@ -3,16 +3,19 @@
 use super::PendingRequest;
 use super::arguments::{Arguments, UsageError};
 use crate::strategy::runbook::cluster::control_plane_nodes;
-use crate::strategy::runbook::context::{CommandContext, CommandError, ExitResult, StartResult, continue_with};
+use crate::strategy::runbook::context::{
+    CommandContext, CommandError, ExitResult, StartResult, continue_as_running_command,
+};
 use crate::world::ids::{MasterId, NodeId};
 use crate::world::messages::command::Command;
 use crate::world::messages::disturbance::MasterProcess;
 use crate::world::messages::fact::{StepPhase, Unit};
 
 /// The flags that only tell etcdctl how to connect, where to write or how to format.
-const IGNORED_FLAGS: [&str; 7] = ["--endpoints", "--cacert", "--cert", "--key", "--data-dir", "--write-out", "-w"];
+const IGNORED_ETCDCTL_FLAGS: [&str; 7] =
+    ["--endpoints", "--cacert", "--cert", "--key", "--data-dir", "--write-out", "-w"];
 /// etcdctl's error if the local member does not respond or has no quorum.
-const TIMED_OUT: &str = "Error: context deadline exceeded";
+const DEADLINE_EXCEEDED_MESSAGE: &str = "Error: context deadline exceeded";
 
 /// A snapshot file that a command has written.
 #[derive(Clone, Debug)]
@@ -27,7 +30,7 @@ pub(crate) struct SavedSnapshot {
 pub(crate) enum EtcdctlCommand {
     Save(String),
     Status(String),
-    /// Stands for the whole procedure: stopping the API servers, restoring each member and starting them again.
+    /// `etcdctl snapshot restore`. Simulates the whole procedure: stop the API servers, restore each member, restart.
     Restore(String),
     MemberList,
     Health {
@@ -36,8 +39,8 @@ pub(crate) enum EtcdctlCommand {
 }
 
 pub(super) fn parse(arguments: &mut Arguments) -> Result<EtcdctlCommand, UsageError> {
-    arguments.ignore_values(&IGNORED_FLAGS)?;
-    let is_offline = arguments.name == "etcdutl";
+    arguments.skip_flags_with_values(&IGNORED_ETCDCTL_FLAGS)?;
+    let is_offline = arguments.command_name == "etcdutl";
     let command = match arguments.take_subcommand(if is_offline {
         &["snapshot"]
     } else {
@@ -67,20 +70,26 @@ pub(super) fn parse(arguments: &mut Arguments) -> Result<EtcdctlCommand, UsageEr
 
 impl EtcdctlCommand {
     pub(super) fn start(&self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> StartResult {
-        let seen = context.turn.seen;
+        let seen = context.actor_context.seen;
         let Some(master) = seen.instance(node).master else {
-            return Err(CommandError::new(TIMED_OUT).with_fix("run etcdctl on a control-plane node, where etcd runs"));
+            return Err(CommandError::new(DEADLINE_EXCEEDED_MESSAGE)
+                .with_fix("run etcdctl on a control-plane node, where etcd runs"));
         };
         let serves = |master: MasterId| seen.static_pod(master, MasterProcess::Etcd).ready;
         match self {
             EtcdctlCommand::Save(_) | EtcdctlCommand::MemberList if !serves(master) => {
-                return Err(CommandError::new(TIMED_OUT));
+                return Err(CommandError::new(DEADLINE_EXCEEDED_MESSAGE));
             }
             EtcdctlCommand::Save(path) => {
                 let revision = seen.store().revision().0;
                 context.state.snapshots.push(SavedSnapshot { node, path: path.clone(), revision });
-                let (order, on_success) = (context.turn.give(Command::Snapshot), format!("Snapshot saved at {path}"));
-                return continue_with(PendingRequest { order, on_success, on_error: |_| CommandError::new(TIMED_OUT) });
+                let (order, on_success) =
+                    (context.actor_context.give(Command::Snapshot), format!("Snapshot saved at {path}"));
+                return continue_as_running_command(PendingRequest {
+                    request_id: order,
+                    on_success,
+                    on_error: |_| CommandError::new(DEADLINE_EXCEEDED_MESSAGE),
+                });
             }
             EtcdctlCommand::Status(path) => {
                 let revision = context.state.snapshots[find_snapshot(node, path, context)?].revision;
@@ -97,7 +106,7 @@ impl EtcdctlCommand {
             }
             EtcdctlCommand::Health { of_cluster } => {
                 let members = control_plane_nodes(seen).filter(|(_, member)| *of_cluster || *member == master);
-                print_health(members.map(|(node, member)| (node, serves(member))), context)?;
+                print_etcd_member_health(members.map(|(node, member)| (node, serves(member))), context)?;
             }
         }
         Ok(None)
@@ -118,8 +127,8 @@ fn start_snapshot_restore(node: NodeId, path: &str, context: &mut CommandContext
         return Err(failure.with_fix("restore the snapshot that was saved last"));
     }
     context.enter_phase(Unit::Masters, StepPhase::Transition);
-    continue_with(PendingRequest {
-        order: context.turn.give(Command::Restore),
+    continue_as_running_command(PendingRequest {
+        request_id: context.actor_context.give(Command::Restore),
         on_success: format!(
             "restored snapshot {path}\n(rollproof: restored every member and restarted the API servers)"
         ),
@@ -128,7 +137,10 @@ fn start_snapshot_restore(node: NodeId, path: &str, context: &mut CommandContext
 }
 
 /// Prints whether the member on each node is healthy, and fails if one is not.
-fn print_health(members: impl Iterator<Item = (NodeId, bool)>, context: &mut CommandContext<'_, '_, '_>) -> ExitResult {
+fn print_etcd_member_health(
+    members: impl Iterator<Item = (NodeId, bool)>,
+    context: &mut CommandContext<'_, '_, '_>,
+) -> ExitResult {
     let mut exit = Ok(());
     for (node, is_healthy) in members {
         let health = if is_healthy { "healthy: successfully committed" } else { "unhealthy: failed to commit" };

@@ -12,10 +12,10 @@ use crate::strategy::checks::validation::{RelevantInstanceGroups, first_validati
 use crate::strategy::hops::each_minor;
 use crate::strategy::plan_check::{Refusal, plan_check};
 use crate::strategy::runbook::cluster::{
-    cluster_version, control_plane_nodes, is_visible_to_operator, node_name, visible_nodes,
+    control_plane_nodes, is_visible_to_operator, node_name, oldest_api_server_version, visible_nodes,
 };
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, ExitResult, PollSchedule, RunningCommand, StartResult, continue_with,
+    CommandContext, CommandError, ExitResult, PollSchedule, RunningCommand, StartResult, continue_as_running_command,
 };
 use crate::strategy::self_hosted::kops::{
     API_POLL_INTERVAL, GroupRoles, KopsRelease, RollingUpdate, RollingUpdateOptions,
@@ -25,27 +25,27 @@ use crate::world::messages::command::Command;
 use crate::world::messages::fact::{StepPhase, Unit};
 use crate::world::messages::reported::{Goal, Reported};
 
-/// The versions that kOps has stored.
+/// The Kubernetes versions in the kOps cluster spec and launch templates.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct KopsState {
-    /// `spec.kubernetesVersion`.
-    spec: Version,
-    control_plane_template: Version,
-    worker_templates: Version,
+    /// The cluster spec's `spec.kubernetesVersion`.
+    cluster_spec_version: Version,
+    control_plane_template_version: Version,
+    worker_template_version: Version,
 }
 
 #[derive(Debug)]
 pub(crate) enum KopsCommand {
     SetVersion(Version),
-    Upgrade { version: Option<Version>, applies: bool },
-    Update { applies: bool, ignores_skew: bool },
-    RollingUpdate { options: Box<RollingUpdateOptions>, applies: bool },
-    Reconcile { applies: bool },
+    Upgrade { version: Option<Version>, has_yes_flag: bool },
+    Update { has_yes_flag: bool, ignores_skew: bool },
+    RollingUpdate { options: Box<RollingUpdateOptions>, has_yes_flag: bool },
+    Reconcile { has_yes_flag: bool },
     Validate { wait: Span, count: u32 },
 }
 
 pub(super) fn parse(arguments: &mut Arguments) -> Result<KopsCommand, UsageError> {
-    arguments.ignore_values(&["--name", "--state"])?;
+    arguments.skip_flags_with_values(&["--name", "--state"])?;
     let verb =
         arguments.take_subcommand(&["edit", "set", "upgrade", "update", "rolling-update", "reconcile", "validate"])?;
     arguments.take_subcommand(&["cluster"])?;
@@ -60,15 +60,17 @@ pub(super) fn parse(arguments: &mut Arguments) -> Result<KopsCommand, UsageError
         }
         "upgrade" => KopsCommand::Upgrade {
             version: arguments.take_flag_value(&["--kubernetes-version"])?.as_deref().map(parse_version).transpose()?,
-            applies,
+            has_yes_flag: applies,
         },
-        "update" => {
-            KopsCommand::Update { applies, ignores_skew: arguments.take_bool_flag(&["--ignore-kubelet-version-skew"])? }
-        }
-        "rolling-update" => {
-            KopsCommand::RollingUpdate { options: Box::new(parse_rolling_update_flags(arguments)?), applies }
-        }
-        "reconcile" => KopsCommand::Reconcile { applies },
+        "update" => KopsCommand::Update {
+            has_yes_flag: applies,
+            ignores_skew: arguments.take_bool_flag(&["--ignore-kubelet-version-skew"])?,
+        },
+        "rolling-update" => KopsCommand::RollingUpdate {
+            options: Box::new(parse_rolling_update_flags(arguments)?),
+            has_yes_flag: applies,
+        },
+        "reconcile" => KopsCommand::Reconcile { has_yes_flag: applies },
         _ => KopsCommand::Validate {
             wait: arguments.take_duration_flag(&["--wait"])?.unwrap_or_default(),
             count: arguments.take_integer_flag("--count")?.map_or(1, |count| count.max(1).unsigned_abs()),
@@ -77,7 +79,7 @@ pub(super) fn parse(arguments: &mut Arguments) -> Result<KopsCommand, UsageError
     arguments.take_operands(0..=1, "at most one cluster name").map(|_| command)
 }
 
-/// The version in a list of assignments to the cluster spec, which must set that and nothing else.
+/// Parses the version from kOps `--set` assignments, which must set only `spec.kubernetesVersion`.
 fn parse_version_assignment(assignments: &[String]) -> Result<Version, UsageError> {
     let text = match assignments {
         [only] => only.trim_start_matches("cluster.").strip_prefix("spec.kubernetesVersion="),
@@ -132,66 +134,93 @@ fn parse_rolling_update_flags(arguments: &mut Arguments) -> Result<RollingUpdate
 
 impl KopsCommand {
     pub(super) fn replaces_nodes(&self) -> bool {
-        matches!(self, KopsCommand::RollingUpdate { applies: true, .. } | KopsCommand::Reconcile { applies: true })
+        matches!(
+            self,
+            KopsCommand::RollingUpdate { has_yes_flag: true, .. } | KopsCommand::Reconcile { has_yes_flag: true }
+        )
     }
 
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> StartResult {
-        let seen = context.turn.seen;
+        let seen = context.actor_context.seen;
         let plane = &seen.spec.control_plane;
         if plane.managed {
             return Err(CommandError::new("Error: cluster not found: a provider manages this cluster, not kOps"));
         }
-        let release = KopsRelease::from_strategy_name(context.config.kops)
+        let release = KopsRelease::from_strategy_name(context.config.kops_release)
             .unwrap_or_else(|| KopsRelease::for_kubernetes_version(plane.to));
-        let initial = KopsState { spec: plane.from, control_plane_template: plane.from, worker_templates: plane.from };
+        let initial = KopsState {
+            cluster_spec_version: plane.from,
+            control_plane_template_version: plane.from,
+            worker_template_version: plane.from,
+        };
         let state = context.state.kops.unwrap_or(initial);
         match self {
-            KopsCommand::SetVersion(version) => set_version(*version, state, context)?,
-            KopsCommand::Upgrade { version, applies } => {
-                let next = each_minor(state.spec.min(plane.to), plane.to).first().copied();
+            KopsCommand::SetVersion(version) => set_cluster_spec_version(*version, state, context)?,
+            KopsCommand::Upgrade { version, has_yes_flag: applies } => {
+                let next = each_minor(state.cluster_spec_version.min(plane.to), plane.to).first().copied();
                 run_upgrade_cluster(version.or(next).unwrap_or(plane.to), *applies, state, context)?;
             }
-            KopsCommand::Update { applies, ignores_skew } => {
-                // Since kOps 1.31, the workers' templates wait for the control plane.
-                let holds_back =
-                    release.has_reconcile_command() && !ignores_skew && cluster_version(seen).minor < state.spec.minor;
-                let worker_templates = if holds_back { state.worker_templates } else { state.spec };
+            KopsCommand::Update { has_yes_flag: applies, ignores_skew } => {
+                // Since kOps 1.31, worker launch templates are not updated until the control plane runs the new minor
+                // version.
+                let holds_back = release.has_reconcile_command()
+                    && !ignores_skew
+                    && oldest_api_server_version(seen).minor < state.cluster_spec_version.minor;
+                let worker_templates =
+                    if holds_back { state.worker_template_version } else { state.cluster_spec_version };
                 run_update_cluster(
-                    KopsState { control_plane_template: state.spec, worker_templates, ..state },
+                    KopsState {
+                        control_plane_template_version: state.cluster_spec_version,
+                        worker_template_version: worker_templates,
+                        ..state
+                    },
                     *applies,
                     context,
                 );
             }
-            KopsCommand::RollingUpdate { options, applies } => {
+            KopsCommand::RollingUpdate { options, has_yes_flag: applies } => {
                 return start_rolling_update(release, options, state, *applies, context);
             }
             KopsCommand::Reconcile { .. } if !release.has_reconcile_command() => {
                 let fix = "use `kops update cluster` and `kops rolling-update cluster`; `reconcile` needs kOps 1.31";
                 return Err(CommandError::new("Error: unknown command \"reconcile\" for \"kops\"").with_fix(fix));
             }
-            KopsCommand::Reconcile { applies } => {
-                let state = KopsState { control_plane_template: state.spec, worker_templates: state.spec, ..state };
+            KopsCommand::Reconcile { has_yes_flag: applies } => {
+                let state = KopsState {
+                    control_plane_template_version: state.cluster_spec_version,
+                    worker_template_version: state.cluster_spec_version,
+                    ..state
+                };
                 return start_rolling_update(
                     release,
-                    &RollingUpdateOptions { reconciles: true, ..RollingUpdateOptions::default() },
+                    &RollingUpdateOptions { uses_reconcile_command: true, ..RollingUpdateOptions::default() },
                     state,
                     *applies,
                     context,
                 );
             }
             KopsCommand::Validate { wait, count } => {
-                let now = context.turn.now();
+                let now = context.actor_context.now();
                 context.print("Validating cluster");
                 let watch = PollSchedule::new(now, API_POLL_INTERVAL, Some(*wait));
-                return continue_with(RunningValidation { watch, count: *count, passed: 0, next: now });
+                return continue_as_running_command(RunningValidation {
+                    poll_schedule: watch,
+                    required_successes: *count,
+                    consecutive_successes: 0,
+                    next_validation_at: now,
+                });
             }
         }
         Ok(None)
     }
 }
 
-fn set_version(version: Version, state: KopsState, context: &mut CommandContext<'_, '_, '_>) -> ExitResult {
-    if let Err(refusal) = plan_check(cluster_version(context.turn.seen), version) {
+fn set_cluster_spec_version(
+    version: Version,
+    state: KopsState,
+    context: &mut CommandContext<'_, '_, '_>,
+) -> ExitResult {
+    if let Err(refusal) = plan_check(oldest_api_server_version(context.actor_context.seen), version) {
         let fix = match refusal {
             Refusal::SkippedMinor { from, .. } => {
                 format!("upgrade the cluster to {}.{} first", from.major, from.minor + 1)
@@ -200,7 +229,7 @@ fn set_version(version: Version, state: KopsState, context: &mut CommandContext<
         };
         return Err(CommandError::not_simulated(&format!("{refusal} (kOps itself does not check this)")).with_fix(fix));
     }
-    context.state.kops = Some(KopsState { spec: version, ..state });
+    context.state.kops = Some(KopsState { cluster_spec_version: version, ..state });
     Ok(())
 }
 
@@ -210,15 +239,15 @@ fn run_upgrade_cluster(
     state: KopsState,
     context: &mut CommandContext<'_, '_, '_>,
 ) -> ExitResult {
-    if version <= state.spec {
+    if version <= state.cluster_spec_version {
         context.print("No upgrade required");
         return Ok(());
     }
-    let (old, new) = (state.spec.to_string(), version.to_string());
+    let (old, new) = (state.cluster_spec_version.to_string(), version.to_string());
     let rows = [["ITEM", "PROPERTY", "OLD", "NEW"], ["Cluster", "KubernetesVersion", &old, &new]];
     context.print_table(&rows.map(|row| row.map(str::to_owned).to_vec()));
     if has_yes_flag {
-        set_version(version, state, context)?;
+        set_cluster_spec_version(version, state, context)?;
     }
     context.print(if has_yes_flag {
         "\nUpdates applied to configuration."
@@ -233,10 +262,10 @@ fn run_update_cluster(state: KopsState, has_yes_flag: bool, context: &mut Comman
     if !has_yes_flag {
         return context.print("Must specify --yes to apply changes");
     }
-    let pools = context.turn.seen.spec.pools.entries().filter(|(_, pool)| pool.upgrade);
-    context.turn.give(Command::SetTemplate { pool: None, version: state.control_plane_template });
+    let pools = context.actor_context.seen.spec.pools.entries().filter(|(_, pool)| pool.upgrade);
+    context.actor_context.give(Command::SetTemplate { pool: None, version: state.control_plane_template_version });
     for (pool, _) in pools {
-        context.turn.give(Command::SetTemplate { pool: Some(pool), version: state.worker_templates });
+        context.actor_context.give(Command::SetTemplate { pool: Some(pool), version: state.worker_template_version });
     }
     context.state.kops = Some(state);
     context.print("Cluster changes have been applied to the cloud.\n");
@@ -244,26 +273,29 @@ fn run_update_cluster(state: KopsState, has_yes_flag: bool, context: &mut Comman
 }
 
 /// The name of a node's instance group. Each control-plane node has its own, which its replacement keeps.
-fn group_name(node: NodeId, seen: &Reported<'_>) -> String {
-    let instance = seen.instance(node);
-    instance.pool.map_or_else(|| format!("master-{}", instance.slot + 1), |pool| seen.spec.pools[pool].name.clone())
+fn instance_group_name(node: NodeId, cluster_view: &Reported<'_>) -> String {
+    let instance = cluster_view.instance(node);
+    instance
+        .pool
+        .map_or_else(|| format!("master-{}", instance.slot + 1), |pool| cluster_view.spec.pools[pool].name.clone())
 }
 
 /// Prints the selected instance groups, and returns whether one has an instance that differs from its template.
-fn print_groups(
+fn print_instance_groups(
     options: &RollingUpdateOptions,
     state: KopsState,
     context: &mut CommandContext<'_, '_, '_>,
 ) -> Result<bool, CommandError> {
-    let seen = context.turn.seen;
+    let seen = context.actor_context.seen;
     let mut groups: BTreeMap<(bool, String), [u32; 2]> = BTreeMap::new();
     for (node, instance) in
         seen.instances().filter(|(node, instance)| instance.running && is_visible_to_operator(*node, seen))
     {
-        let template = if instance.pool.is_some() { state.worker_templates } else { state.control_plane_template };
+        let template =
+            if instance.pool.is_some() { state.worker_template_version } else { state.control_plane_template_version };
         let is_outdated =
             instance.version != template && instance.pool.is_none_or(|pool| seen.spec.pools[pool].upgrade);
-        let counts = groups.entry((instance.pool.is_some(), group_name(node, seen))).or_default();
+        let counts = groups.entry((instance.pool.is_some(), instance_group_name(node, seen))).or_default();
         counts[usize::from(!(is_outdated || instance.detached))] += 1;
     }
     if let Some(unknown) = options.instance_groups.iter().find(|name| groups.keys().all(|(_, known)| known != *name)) {
@@ -290,8 +322,8 @@ fn start_rolling_update(
     has_yes_flag: bool,
     context: &mut CommandContext<'_, '_, '_>,
 ) -> StartResult {
-    let seen = context.turn.seen;
-    let is_needed = print_groups(options, state, context)? || options.force;
+    let seen = context.actor_context.seen;
+    let is_needed = print_instance_groups(options, state, context)? || options.force;
     if !is_needed || !has_yes_flag {
         context.print(if is_needed {
             "\nMust specify --yes to rolling-update."
@@ -301,9 +333,9 @@ fn start_rolling_update(
         return Ok(None);
     }
     context.state.kops = Some(state);
-    // The rolling update knows a control-plane node's group by the label of its current instance.
+    // The rolling update identifies a control-plane instance group by the label of its current instance.
     let label = |name: &String| {
-        let node = control_plane_nodes(seen).find(|(node, _)| group_name(*node, seen) == *name);
+        let node = control_plane_nodes(seen).find(|(node, _)| instance_group_name(*node, seen) == *name);
         node.map_or(name, |(node, _)| &seen.instance(node).label).clone()
     };
     let options = RollingUpdateOptions {
@@ -312,23 +344,24 @@ fn start_rolling_update(
         max_unavailable: context.config.kops_max_unavailable,
         ..options.clone()
     };
-    let goal = Goal { plane: state.control_plane_template, nodes: state.worker_templates, ..seen.goal };
-    continue_with(RunningRollingUpdate { update: release.rolling_update(options), goal })
+    let goal = Goal { plane: state.control_plane_template_version, nodes: state.worker_template_version, ..seen.goal };
+    continue_as_running_command(RunningRollingUpdate { update: release.rolling_update(options), goal })
 }
 
 #[derive(Clone, Debug)]
 struct RunningRollingUpdate {
     update: RollingUpdate,
-    /// The versions of the launch templates.
+    /// The Kubernetes versions of the control-plane and worker launch templates.
     goal: Goal,
 }
 
 impl RunningCommand for RunningRollingUpdate {
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
-        let (phases, commands) = (context.turn.orders.phases.len(), context.turn.orders.commands.len());
-        context.turn.with_upgrade_goal(self.goal, |turn| self.update.advance_update(turn));
-        for index in phases..context.turn.orders.phases.len() {
-            match context.turn.orders.phases[index] {
+        let (phases, commands) =
+            (context.actor_context.orders.phases.len(), context.actor_context.orders.commands.len());
+        context.actor_context.with_upgrade_goal(self.goal, |turn| self.update.advance_update(turn));
+        for index in phases..context.actor_context.orders.phases.len() {
+            match context.actor_context.orders.phases[index] {
                 (Unit::Node(node), StepPhase::Draining, true) => {
                     context.print(format!("Draining the node: \"{}\".", context.node_name(node)));
                 }
@@ -336,16 +369,16 @@ impl RunningCommand for RunningRollingUpdate {
                 (_, _, _) => {}
             }
         }
-        for index in commands..context.turn.orders.commands.len() {
-            let (_, command) = context.turn.orders.commands[index];
+        for index in commands..context.actor_context.orders.commands.len() {
+            let (_, command) = context.actor_context.orders.commands[index];
             if let Command::Terminate(node) = command {
                 context
                     .print(format!("Stopping instance, node \"{}\" (this may take a while).", context.node_name(node)));
             } else if let Command::Cordon(node) = command {
-                context.state.cordoned_by.insert(node, context.command);
+                context.state.cordoned_by.insert(node, context.log_index);
             }
         }
-        let result = context.turn.orders.ended.take()?;
+        let result = context.actor_context.orders.ended.take()?;
         if result.is_ok() {
             context.print("Rolling update completed for cluster!");
         }
@@ -355,25 +388,25 @@ impl RunningCommand for RunningRollingUpdate {
 
 #[derive(Clone, Debug)]
 struct RunningValidation {
-    watch: PollSchedule,
+    poll_schedule: PollSchedule,
     /// The number of consecutive successes that are required.
-    count: u32,
-    passed: u32,
+    required_successes: u32,
+    consecutive_successes: u32,
     /// The earliest time of the next validation.
-    next: Time,
+    next_validation_at: Time,
 }
 
 impl RunningCommand for RunningValidation {
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
-        context.sleep_until(self.next).then_some(())?;
-        let seen = context.turn.seen;
+        context.sleep_until(self.next_validation_at).then_some(())?;
+        let seen = context.actor_context.seen;
         let failure = first_validation_failure(seen, RelevantInstanceGroups::All).map(|failure| failure.message(seen));
-        self.passed = if failure.is_some() { 0 } else { self.passed + 1 };
+        self.consecutive_successes = if failure.is_some() { 0 } else { self.consecutive_successes + 1 };
         let waits = match &failure {
-            Some(why) => context.keep_waiting(self.watch, NotYet::Gate(why.clone())),
+            Some(why) => context.keep_waiting(self.poll_schedule, NotYet::Gate(why.clone())),
             None => {
-                self.next = self.watch.poll.after(seen.now);
-                self.passed < self.count && !context.sleep_until(self.next)
+                self.next_validation_at = self.poll_schedule.poll.after(seen.now);
+                self.consecutive_successes < self.required_successes && !context.sleep_until(self.next_validation_at)
             }
         };
         if waits {
@@ -393,7 +426,7 @@ impl RunningCommand for RunningValidation {
 }
 
 fn print_node_status(context: &mut CommandContext<'_, '_, '_>) {
-    let seen = context.turn.seen;
+    let seen = context.actor_context.seen;
     let mut rows = vec![["NAME", "ROLE", "READY"].map(str::to_owned).to_vec()];
     for (node, object) in visible_nodes(seen).filter_map(|node| Some((node, seen.node(node)?))) {
         let role = if seen.instance(node).master.is_some() { "control-plane" } else { "node" };

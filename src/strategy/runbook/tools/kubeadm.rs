@@ -8,9 +8,9 @@ use crate::base::Version;
 use crate::strategy::checks::skew::SkewPolicy;
 use crate::strategy::machinery::SingleNodeStepRunner;
 use crate::strategy::machinery::parts::SERVERS;
-use crate::strategy::runbook::cluster::{cluster_version, control_plane_nodes, node_name, visible_nodes};
+use crate::strategy::runbook::cluster::{control_plane_nodes, node_name, oldest_api_server_version, visible_nodes};
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, ExitResult, RunningCommand, StartResult, continue_with,
+    CommandContext, CommandError, ExitResult, RunningCommand, StartResult, continue_as_running_command,
 };
 use crate::strategy::self_hosted::kubeadm::{STATIC_POD_TIMEOUT, control_plane_steps};
 use crate::world::ids::NodeId;
@@ -32,7 +32,7 @@ pub(crate) enum KubeadmCommand {
 /// `kubeadm upgrade apply` or `kubeadm upgrade node`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct UpgradeCommand {
-    /// The argument of `apply`. `None` for `node`, which uses the version that was applied.
+    /// The version passed to `kubeadm upgrade apply`. `None` for `upgrade node`, which uses the applied version.
     version: Option<Version>,
     is_forced: bool,
     upgrades_etcd: bool,
@@ -76,7 +76,7 @@ impl KubeadmCommand {
             )),
             KubeadmCommand::Plan(version) => {
                 run_preflight_checks(node, own, context)?;
-                print_plan(version.unwrap_or(own), own, context);
+                print_upgrade_plan(version.unwrap_or(own), own, context);
             }
             KubeadmCommand::Upgrade(upgrade) => return upgrade.start(node, own, context),
         }
@@ -90,14 +90,14 @@ fn run_preflight_checks(
     kubeadm_version: Version,
     context: &mut CommandContext<'_, '_, '_>,
 ) -> ExitResult {
-    let seen = context.turn.seen;
+    let seen = context.actor_context.seen;
     if seen.instance(node).master.is_none() {
         let message = "error: couldn't create a Kubernetes client from file \"/etc/kubernetes/admin.conf\"";
         return Err(
             CommandError::new(message).with_fix("run this on a control-plane node; workers use `kubeadm upgrade node`")
         );
     }
-    require_api(seen)?;
+    require_api_available(seen)?;
     context.print("[upgrade/preflight] Running preflight checks\n[upgrade] Running cluster health checks");
     let is_ready = |node: &NodeId| seen.node(*node).is_none_or(|object| object.ready == NodeReady::True);
     let unready = control_plane_nodes(seen).map(|(node, _)| node).filter(|node| !is_ready(node));
@@ -107,20 +107,20 @@ fn run_preflight_checks(
         let fix = "wait until every control-plane node is Ready, with `kubectl wait`";
         return Err(CommandError::new(format!("{message}: [{}]", unready.join(" "))).with_fix(fix));
     }
-    context.print(format!("[upgrade/versions] Cluster version: v{}", cluster_version(seen)));
+    context.print(format!("[upgrade/versions] Cluster version: v{}", oldest_api_server_version(seen)));
     context.print(format!("[upgrade/versions] kubeadm version: v{kubeadm_version}"));
     Ok(())
 }
 
-fn require_api(seen: &Reported<'_>) -> ExitResult {
-    seen.api.map_err(|error| {
+fn require_api_available(cluster_view: &Reported<'_>) -> ExitResult {
+    cluster_view.api.map_err(|error| {
         CommandError::new(format!("error: unable to fetch the kubeadm-config ConfigMap: {}", error.name()))
     })
 }
 
-fn print_plan(target: Version, kubeadm_version: Version, context: &mut CommandContext<'_, '_, '_>) {
-    let seen = context.turn.seen;
-    if target <= cluster_version(seen) {
+fn print_upgrade_plan(target: Version, kubeadm_version: Version, context: &mut CommandContext<'_, '_, '_>) {
+    let seen = context.actor_context.seen;
+    if target <= oldest_api_server_version(seen) {
         return context.print("\nAwesome, you're up-to-date! Enjoy!");
     }
     let header = || ["COMPONENT", "NODE", "CURRENT", "TARGET"].map(str::to_owned).to_vec();
@@ -161,12 +161,17 @@ struct VersionPolicyError {
 }
 
 /// The first rule that an upgrade to `target` with kubeadm version `kubeadm_version` breaks, fatal rules first.
-fn version_policy_error(target: Version, kubeadm_version: Version, seen: &Reported<'_>) -> Option<VersionPolicyError> {
-    let (cluster, minor) =
-        (cluster_version(seen), |version: Version| (u32::from(version.major), u32::from(version.minor)));
+fn version_policy_error(
+    target: Version,
+    kubeadm_version: Version,
+    cluster_view: &Reported<'_>,
+) -> Option<VersionPolicyError> {
+    let (cluster, minor) = (oldest_api_server_version(cluster_view), |version: Version| {
+        (u32::from(version.major), u32::from(version.minor))
+    });
     let specified = format!("Specified version to upgrade to \"v{target}\" is");
     let install = format!("install kubeadm {target} on this node first");
-    let kubelets = visible_nodes(seen).filter_map(|node| Some(seen.node(node)?.version));
+    let kubelets = visible_nodes(cluster_view).filter_map(|node| Some(cluster_view.node(node)?.version));
     let too_old = kubelets.filter(|kubelet| !SkewPolicy::Kubeadm.allows_kubelet_skew(*kubelet, target)).min();
     let (is_fatal, message, fix) = if minor(target) > (minor(cluster).0, minor(cluster).1 + 1) {
         let fix = format!("upgrade the cluster to {}.{} first", cluster.major, minor(cluster).1 + 1);
@@ -198,7 +203,7 @@ fn version_policy_error(target: Version, kubeadm_version: Version, seen: &Report
 
 impl UpgradeCommand {
     fn start(self, node: NodeId, kubeadm_version: Version, context: &mut CommandContext<'_, '_, '_>) -> StartResult {
-        let seen = context.turn.seen;
+        let seen = context.actor_context.seen;
         let version = match self.version {
             Some(version) => {
                 run_preflight_checks(node, kubeadm_version, context)?;
@@ -206,7 +211,7 @@ impl UpgradeCommand {
                 version
             }
             None => {
-                require_api(seen)?;
+                require_api_available(seen)?;
                 context.print("[upgrade/preflight] Running pre-flight checks");
                 let server = |(_, master)| seen.static_pod(master, MasterProcess::ApiServer).version;
                 control_plane_nodes(seen).map(server).max().unwrap_or(kubeadm_version)
@@ -220,14 +225,20 @@ impl UpgradeCommand {
         context.print(format!(
             "[upgrade/control-plane] Upgrading your static Pod-hosted control plane to version \"v{version}\""
         ));
-        let steps = control_plane_steps(context.config.pull_images, self.upgrades_etcd, None, Some(STATIC_POD_TIMEOUT));
-        let run = SingleNodeStepRunner::new(node, steps, context.turn.now());
-        continue_with(RunningStaticPodUpgrade { run, version, is_apply: self.version.is_some() })
+        let steps =
+            control_plane_steps(context.config.image_pull_time, self.upgrades_etcd, None, Some(STATIC_POD_TIMEOUT));
+        let run = SingleNodeStepRunner::new(node, steps, context.actor_context.now());
+        continue_as_running_command(RunningStaticPodUpgrade { run, version, is_apply: self.version.is_some() })
     }
 
-    fn check_version_policy(self, target: Version, kubeadm_version: Version, seen: &Reported<'_>) -> ExitResult {
-        let Some(error) =
-            version_policy_error(target, kubeadm_version, seen).filter(|error| error.is_fatal || !self.is_forced)
+    fn check_version_policy(
+        self,
+        target: Version,
+        kubeadm_version: Version,
+        cluster_view: &Reported<'_>,
+    ) -> ExitResult {
+        let Some(error) = version_policy_error(target, kubeadm_version, cluster_view)
+            .filter(|error| error.is_fatal || !self.is_forced)
         else {
             return Ok(());
         };
@@ -251,11 +262,12 @@ struct RunningStaticPodUpgrade {
 
 impl RunningCommand for RunningStaticPodUpgrade {
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
-        let (given, version) = (context.turn.orders.commands.len(), self.version);
-        let goal = Goal { plane: version, ..context.turn.seen.goal };
-        let result = context.turn.with_upgrade_goal(goal, |turn| self.run.advance_to_result(turn));
-        for index in given..context.turn.orders.commands.len() {
-            if let (_, Command::SwapStaticPod { process, version: new, .. }) = context.turn.orders.commands[index]
+        let (given, version) = (context.actor_context.orders.commands.len(), self.version);
+        let goal = Goal { plane: version, ..context.actor_context.seen.goal };
+        let result = context.actor_context.with_upgrade_goal(goal, |turn| self.run.advance_to_result(turn));
+        for index in given..context.actor_context.orders.commands.len() {
+            if let (_, Command::SwapStaticPod { process, version: new, .. }) =
+                context.actor_context.orders.commands[index]
                 && new == version
             {
                 context.print(format!("[upgrade/staticpods] Preparing for \"{}\" upgrade", process.name()));

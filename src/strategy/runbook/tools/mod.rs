@@ -14,7 +14,9 @@ pub(super) use arguments::UsageError;
 pub(super) use etcdctl::SavedSnapshot;
 pub(super) use kops::KopsState;
 
-use super::context::{CommandContext, CommandError, ExitResult, RunningCommand, StartResult, continue_with};
+use super::context::{
+    CommandContext, CommandError, ExitResult, RunningCommand, StartResult, continue_as_running_command,
+};
 use crate::base::{Span, Time};
 use crate::config::quantity;
 use crate::world::ids::{FaultId, NodeId};
@@ -22,8 +24,8 @@ use crate::world::messages::command::Command;
 use crate::world::messages::fact::{StepPhase, Unit};
 use arguments::Arguments;
 
-/// The programs that an error suggests.
-const PROGRAMS: [&str; 15] = [
+/// The supported programs, which the error for an unknown command suggests.
+const SUPPORTED_PROGRAMS: [&str; 15] = [
     "kubectl",
     "kops",
     "ssh",
@@ -41,7 +43,7 @@ const PROGRAMS: [&str; 15] = [
     "true",
 ];
 
-/// A parsed command.
+/// A parsed runbook command.
 #[derive(Debug)]
 pub(crate) enum RunbookAction {
     Nothing,
@@ -86,13 +88,13 @@ pub(super) fn parse(words: &[String], has_host: bool) -> Result<(String, Runbook
                 "a runbook ends after its last line",
             ));
         }
-        other => return Err(UsageError::unsupported(other, other, &PROGRAMS)),
+        other => return Err(UsageError::unsupported(other, other, &SUPPORTED_PROGRAMS)),
     };
     if !has_host && matches!(action, RunbookAction::OnNode(_)) {
         let help = format!("write `ssh NODE sudo {program} ...`, with quotes around commands that are joined by `&&`");
         return Err(UsageError::new(format!("`{program}` must run on a node"), help));
     }
-    Ok((arguments.name, action))
+    Ok((arguments.command_name, action))
 }
 
 fn sleep_duration(arguments: &mut Arguments) -> Result<Span, UsageError> {
@@ -112,12 +114,12 @@ impl RunbookAction {
             }
             RunbookAction::Sleep(span) => {
                 context.enter_phase(Unit::Cluster, StepPhase::Soak);
-                continue_with(SleepUntil(context.turn.now() + *span))
+                continue_as_running_command(SleepUntil(context.actor_context.now() + *span))
             }
             RunbookAction::Fault(fault) => {
-                let order = context.turn.give(Command::InjectFault(*fault));
-                continue_with(PendingRequest {
-                    order,
+                let order = context.actor_context.give(Command::InjectFault(*fault));
+                continue_as_running_command(PendingRequest {
+                    request_id: order,
                     on_success: String::new(),
                     on_error: CommandError::from_api_error,
                 })
@@ -136,7 +138,7 @@ impl RunbookAction {
         }
     }
 
-    /// Whether the command stops or moves something, so that it can be the cause of an outage.
+    /// Whether the command can cause an outage, for example by evicting pods or replacing nodes.
     pub(crate) fn is_disruptive(&self) -> bool {
         match self {
             RunbookAction::Nothing
@@ -158,7 +160,11 @@ impl RunbookAction {
 
     /// The nodes that a `kubectl cordon`, `uncordon` or `drain` names.
     pub(crate) fn named_nodes(&self) -> &[String] {
-        if let RunbookAction::Kubectl(kubectl::KubectlCommand::Maintain(command)) = self { &command.nodes } else { &[] }
+        if let RunbookAction::Kubectl(kubectl::KubectlCommand::CordonOrDrain(command)) = self {
+            &command.nodes
+        } else {
+            &[]
+        }
     }
 
     /// The flag that limits how long the command waits, if it can wait indefinitely.
@@ -181,7 +187,7 @@ impl RunbookAction {
     }
 }
 
-/// A command that succeeds at this time.
+/// A running command that exits successfully at the given time.
 #[derive(Clone, Debug)]
 struct SleepUntil(Time);
 
@@ -191,10 +197,10 @@ impl RunningCommand for SleepUntil {
     }
 }
 
-/// A command that ends with the response to one request.
+/// A runbook command that is waiting for the response to its only request.
 #[derive(Clone, Debug)]
 struct PendingRequest {
-    order: u32,
+    request_id: u32,
     /// What to print if the request succeeds. May be empty.
     on_success: String,
     on_error: fn(crate::world::store::ApiError) -> CommandError,
@@ -202,7 +208,7 @@ struct PendingRequest {
 
 impl RunningCommand for PendingRequest {
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
-        let result = context.turn.answer(self.order)?;
+        let result = context.actor_context.answer(self.request_id)?;
         if result.is_ok() && !self.on_success.is_empty() {
             context.print(&self.on_success);
         }

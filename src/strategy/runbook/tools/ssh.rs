@@ -6,31 +6,31 @@ use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
 
 /// The exit code of ssh itself, as opposed to that of the remote command. Source: ssh(1), "Exit status".
-const SSH_ERROR: u8 = 255;
+const SSH_ERROR_EXIT_CODE: u8 = 255;
 
 /// Starts to connect to the node called `host`. Returns the node and the ID of the command that tests the connection.
-pub(in crate::strategy::runbook) fn connect(
+pub(in crate::strategy::runbook) fn start_ssh_connection(
     host: &str,
     context: &mut CommandContext<'_, '_, '_>,
 ) -> Result<(NodeId, u32), CommandError> {
-    let seen = context.turn.seen;
+    let seen = context.actor_context.seen;
     let Some(node) = context.state.nodes.find(host).filter(|node| seen.instance(*node).running) else {
         let failure = CommandError::new(format!("ssh: Could not resolve hostname {host}: Name or service not known"));
         let fix = "use a name that `kubectl get nodes` shows in `rollproof shell`";
-        return Err(CommandError { code: SSH_ERROR, ..failure.with_fix(fix) });
+        return Err(CommandError { exit_code: SSH_ERROR_EXIT_CODE, ..failure.with_fix(fix) });
     };
-    // sshd stops at the start of a reboot. It is taken to be back when the kubelet is.
-    let reboot = context.state.rebooted.get(&node).map(|since| Machine::Restarted(node, *since));
+    // sshd stops when a reboot starts, and is assumed to be available again as soon as the kubelet is.
+    let reboot = context.state.reboot_requested_at.get(&node).map(|since| Machine::Restarted(node, *since));
     if reboot.is_some_and(|reboot| reboot.standing(seen) < Standing::Joining) {
         return Err(no_route_to_host_error(host).with_fix("wait with `sleep` until the node has rebooted"));
     }
-    Ok((node, context.turn.give(Command::Connect(node))))
+    Ok((node, context.actor_context.give(Command::Connect(node))))
 }
 
 /// The error for a node that is down.
 pub(in crate::strategy::runbook) fn no_route_to_host_error(host: &str) -> CommandError {
     CommandError {
-        code: SSH_ERROR,
+        exit_code: SSH_ERROR_EXIT_CODE,
         ..CommandError::new(format!("ssh: connect to host {host} port 22: No route to host"))
     }
 }

@@ -1,16 +1,16 @@
-//! `systemctl` and `reboot`.
+//! Simulates the `systemctl` and `reboot` commands of a runbook.
 
 use super::arguments::{Arguments, UsageError};
 use super::{NodePackages, SleepUntil};
 use crate::base::Span;
 use crate::strategy::machinery::restart_node_processes;
-use crate::strategy::runbook::context::{CommandContext, StartResult, continue_with};
+use crate::strategy::runbook::context::{CommandContext, StartResult, continue_as_running_command};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::command::{Command, NodeProcess};
 use crate::world::messages::fact::{StepPhase, Unit};
 
 /// How long `systemctl restart` and `reboot` take to return. Neither waits for the node to be Ready. Estimate.
-const RETURN_TIME: Span = Span::secs(1);
+const SYSTEMCTL_COMMAND_DURATION: Span = Span::secs(1);
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum SystemdCommand {
@@ -20,7 +20,7 @@ pub(crate) enum SystemdCommand {
 }
 
 pub(super) fn parse(arguments: &mut Arguments) -> Result<SystemdCommand, UsageError> {
-    let verb = if arguments.name == "reboot" {
+    let verb = if arguments.command_name == "reboot" {
         "reboot"
     } else {
         arguments.take_subcommand(&["daemon-reload", "restart", "reboot"])?
@@ -43,21 +43,21 @@ impl SystemdCommand {
             SystemdCommand::Reload => return Ok(None),
             SystemdCommand::RestartKubelet => {
                 // As in the kubeadm strategy, kube-proxy gets its new version together with the kubelet.
-                let is_upgrade = context.state.installed_by.contains_key(&node);
+                let is_upgrade = context.state.kubelets_awaiting_restart.contains_key(&node);
                 let processes = [NodeProcess::Kubelet, NodeProcess::Proxy];
-                restart_node_processes(node, &processes[..if is_upgrade { 2 } else { 1 }], context.turn);
+                restart_node_processes(node, &processes[..if is_upgrade { 2 } else { 1 }], context.actor_context);
             }
             SystemdCommand::Reboot => {
-                context.turn.give(Command::Reboot(node));
-                context.state.rebooted.insert(node, context.turn.now());
+                context.actor_context.give(Command::Reboot(node));
+                context.state.reboot_requested_at.insert(node, context.actor_context.now());
                 context.print(format!("Connection to {} closed by remote host.", context.node_name(node)));
             }
         }
-        if context.state.installed_by.remove(&node).is_some() && skips_required_drain(node, context) {
-            context.state.undrained_upgrade.get_or_insert((context.command, node));
+        if context.state.kubelets_awaiting_restart.remove(&node).is_some() && skips_required_drain(node, context) {
+            context.state.undrained_upgrade.get_or_insert((context.log_index, node));
         }
         context.enter_phase(Unit::Node(node), StepPhase::Transition);
-        continue_with(SleepUntil(context.turn.now() + RETURN_TIME))
+        continue_as_running_command(SleepUntil(context.actor_context.now() + SYSTEMCTL_COMMAND_DURATION))
     }
 }
 
@@ -66,7 +66,7 @@ impl SystemdCommand {
 /// Source: Kubernetes documentation, "Version Skew Policy": pods must be drained first, because in-place minor version
 /// kubelet upgrades are not supported.
 fn skips_required_drain(node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> bool {
-    let seen = context.turn.seen;
+    let seen = context.actor_context.seen;
     let stays = |pod: PodId| !seen.is_of_daemon_set(pod) && seen.pod(pod).is_some_and(|pod| pod.deleting.is_none());
     let installed = NodePackages::kubelet_version(node, context);
     seen.node(node).is_some_and(|running| running.version.minor != installed.minor)

@@ -23,47 +23,47 @@ pub(super) struct InstanceGroupUpdate {
     key: InstanceGroupKey,
     name: String,
     /// The instances to replace, attached ones before detached ones.
-    selected: Vec<SelectedInstance>,
+    instances_to_replace: Vec<SelectedInstance>,
     /// Whether no instance in the group uses the new template yet, in which case the first is replaced on its own.
-    none_updated: bool,
+    no_instance_updated: bool,
     /// Number of instances to detach up front, so that their replacements launch first.
-    surge: usize,
+    surge_count: usize,
     /// Maximum number of instances replaced concurrently.
     concurrency: usize,
     drain_and_terminate: bool,
     interval: Span,
-    started: usize,
-    running: Vec<InstanceUpdate>,
+    started_count: usize,
+    running_updates: Vec<InstanceUpdate>,
     /// Nodes that have the soft taint and are waiting to be replaced.
-    premarked: Vec<NodeId>,
+    soft_tainted_nodes: Vec<NodeId>,
     detached: Vec<NodeId>,
     /// Instances terminated or detached since the last call to `take_removed_instances`.
-    leaving: Vec<NodeId>,
-    stage: GroupState,
+    removed_instances: Vec<NodeId>,
+    state: GroupState,
 }
 
 /// Progress of adding the soft taint to nodes, one at a time.
 #[derive(Clone, Debug)]
 struct NodeTaintingProgress {
-    ahead: VecDeque<NodeId>,
-    under_way: Option<(u32, NodeId)>,
+    pending_nodes: VecDeque<NodeId>,
+    request_in_flight: Option<(u32, NodeId)>,
 }
 
 #[derive(Clone, Debug)]
 enum GroupState {
     Begin,
-    FirstGate(ValidationLoop),
+    ValidateBefore(ValidationLoop),
     Taint(NodeTaintingProgress),
     Detach,
     DetachInterval { until: Time },
-    DetachGate(ValidationLoop),
-    Start,
-    WaitForOne,
-    Gate(ValidationLoop),
-    WaitForRest,
-    LastGate(ValidationLoop),
+    ValidateAfterDetach(ValidationLoop),
+    StartNextInstance,
+    WaitForOneInstance,
+    ValidateAfterInstance(ValidationLoop),
+    WaitForRemaining,
+    FinalValidation(ValidationLoop),
     Abort(RollingUpdateError),
-    Over(Result<(), RollingUpdateError>),
+    Finished(Result<(), RollingUpdateError>),
 }
 
 impl InstanceGroupUpdate {
@@ -83,69 +83,67 @@ impl InstanceGroupUpdate {
         let wanted = (settings.max_surge.of_rounding_up(size) as usize).min(selected.len());
         let (surge, interval) = match key {
             // A control-plane node cannot surge, because its etcd member is tied to its volume.
-            InstanceGroupKey::Master(_) => (0, settings.control_plane_interval),
+            InstanceGroupKey::ControlPlane(_) => (0, settings.control_plane_interval),
             InstanceGroupKey::Pool(_) if settings.cloudonly => (0, settings.node_interval),
             InstanceGroupKey::Pool(_) => (wanted, settings.node_interval),
         };
         InstanceGroupUpdate {
             key,
             name,
-            none_updated: selected.len() == size as usize,
-            surge,
+            no_instance_updated: selected.len() == size as usize,
+            surge_count: surge,
             concurrency: (surge + unavailable).max(1),
             drain_and_terminate: settings.drain_and_terminate,
             interval,
-            started: 0,
-            running: Vec::new(),
-            premarked: Vec::new(),
+            started_count: 0,
+            running_updates: Vec::new(),
+            soft_tainted_nodes: Vec::new(),
             detached: Vec::new(),
-            leaving: Vec::new(),
-            stage: GroupState::Begin,
-            selected,
+            removed_instances: Vec::new(),
+            state: GroupState::Begin,
+            instances_to_replace: selected,
         }
     }
 
-    /// Whether this is a control-plane instance group.
     pub(super) fn is_control_plane(&self) -> bool {
-        matches!(self.key, InstanceGroupKey::Master(_))
+        matches!(self.key, InstanceGroupKey::ControlPlane(_))
     }
-    /// Returns the instance group's name.
     pub(super) fn name(&self) -> &str {
         &self.name
     }
     /// Returns the instances that were terminated or detached since the previous call.
     pub(super) fn take_removed_instances(&mut self) -> Vec<NodeId> {
-        std::mem::take(&mut self.leaving)
+        std::mem::take(&mut self.removed_instances)
     }
     /// Returns the result once the rolling update has finished.
     pub(super) fn result(&self) -> Option<&Result<(), RollingUpdateError>> {
-        if let GroupState::Over(result) = &self.stage { Some(result) } else { None }
+        if let GroupState::Finished(result) = &self.state { Some(result) } else { None }
     }
 
     /// Advances each replacement in progress, then the group itself. Returns whether the group's state advanced.
     pub(super) fn advance_update(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> bool {
-        for member in &mut self.running {
+        for member in &mut self.running_updates {
             let before = member.has_terminated();
             member.advance_update(settings, turn);
             // A detached instance's replacement was already requested when it was detached.
             if member.has_terminated() && !before && !self.detached.contains(&member.node()) {
-                self.leaving.push(member.node());
+                self.removed_instances.push(member.node());
             }
         }
         let Some(next) = self.next_state(settings, turn) else { return false };
-        if let GroupState::Over(_) = next {
-            for node in std::mem::take(&mut self.premarked) {
+        if let GroupState::Finished(_) = next {
+            for node in std::mem::take(&mut self.soft_tainted_nodes) {
                 turn.end(Unit::Node(node), StepPhase::Premarked);
             }
         }
-        self.stage = next;
+        self.state = next;
         true
     }
 
     fn next_state(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> Option<GroupState> {
-        match &mut self.stage {
+        match &mut self.state {
             GroupState::Begin => Some(self.begin_group_update(settings, turn)),
-            GroupState::FirstGate(gate) => {
+            GroupState::ValidateBefore(gate) => {
                 let result = gate.validate_if_due(turn)?;
                 Some(
                     fail_or_ignore_validation_error(result, settings, turn)
@@ -153,14 +151,14 @@ impl InstanceGroupUpdate {
                 )
             }
             GroupState::Taint(tainting) => {
-                let tainted = tainting.advance_tainting(&mut self.premarked, settings, turn)?;
+                let tainted = tainting.advance_tainting(&mut self.soft_tainted_nodes, settings, turn)?;
                 Some(tainted.map_or_else(GroupState::Abort, |()| self.state_after_tainting()))
             }
             GroupState::Detach => Some(self.detach_instances_for_surge(turn)),
             GroupState::DetachInterval { until } => {
                 let over = turn.now() >= *until;
                 over.then(|| {
-                    GroupState::DetachGate(ValidationLoop::start_after_instance_update(
+                    GroupState::ValidateAfterDetach(ValidationLoop::start_after_instance_update(
                         settings,
                         self.key,
                         self.timeline_subject(),
@@ -168,56 +166,57 @@ impl InstanceGroupUpdate {
                     ))
                 })
             }
-            GroupState::DetachGate(gate) => {
+            GroupState::ValidateAfterDetach(gate) => {
                 let result = gate.validate_if_due(turn)?;
                 Some(
                     fail_or_ignore_validation_error(result, settings, turn)
                         .map_or_else(GroupState::Abort, |()| self.state_after_surge(turn)),
                 )
             }
-            GroupState::Start => Some(self.start_next_instance_update(turn)),
-            GroupState::WaitForOne => {
-                let over = self.running.iter().position(|member| member.result().is_some())?;
+            GroupState::StartNextInstance => Some(self.start_next_instance_update(turn)),
+            GroupState::WaitForOneInstance => {
+                let over = self.running_updates.iter().position(|member| member.result().is_some())?;
                 Some(self.on_instance_finished(over, settings, turn))
             }
-            GroupState::Gate(gate) => {
+            GroupState::ValidateAfterInstance(gate) => {
                 let result = gate.validate_if_due(turn)?;
                 Some(
-                    fail_or_ignore_validation_error(result, settings, turn)
-                        .map_or_else(GroupState::Abort, |()| self.collect_finished_updates(GroupState::Start)),
+                    fail_or_ignore_validation_error(result, settings, turn).map_or_else(GroupState::Abort, |()| {
+                        self.collect_finished_updates(GroupState::StartNextInstance)
+                    }),
                 )
             }
-            GroupState::WaitForRest => self.await_remaining_instances(settings, turn),
-            GroupState::LastGate(gate) => {
+            GroupState::WaitForRemaining => self.await_remaining_instances(settings, turn),
+            GroupState::FinalValidation(gate) => {
                 let result = gate.validate_if_due(turn)?;
-                Some(GroupState::Over(fail_or_ignore_validation_error(result, settings, turn)))
+                Some(GroupState::Finished(fail_or_ignore_validation_error(result, settings, turn)))
             }
             GroupState::Abort(error) => {
                 let error = error.clone();
-                self.running.retain(|member| member.result().is_none());
-                self.running.is_empty().then_some(GroupState::Over(Err(error)))
+                self.running_updates.retain(|member| member.result().is_none());
+                self.running_updates.is_empty().then_some(GroupState::Finished(Err(error)))
             }
-            GroupState::Over(_) => None,
+            GroupState::Finished(_) => None,
         }
     }
 
     fn timeline_subject(&self) -> Unit {
         match self.key {
             InstanceGroupKey::Pool(pool) => Unit::Pool(pool),
-            InstanceGroupKey::Master(_) => {
-                self.selected.first().map_or(Unit::Masters, |machine| Unit::Node(machine.node))
+            InstanceGroupKey::ControlPlane(_) => {
+                self.instances_to_replace.first().map_or(Unit::Masters, |machine| Unit::Node(machine.node))
             }
         }
     }
 
     fn begin_group_update(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> GroupState {
-        if self.selected.is_empty() {
-            return GroupState::Over(Ok(()));
+        if self.instances_to_replace.is_empty() {
+            return GroupState::Finished(Ok(()));
         }
         if settings.cloudonly {
-            return GroupState::Start;
+            return GroupState::StartNextInstance;
         }
-        GroupState::FirstGate(ValidationLoop::start_before_group_update(
+        GroupState::ValidateBefore(ValidationLoop::start_before_group_update(
             settings,
             self.key,
             self.timeline_subject(),
@@ -228,15 +227,15 @@ impl InstanceGroupUpdate {
     /// Starts adding the soft taint to the selected nodes that are not cordoned, if this kOps release does so.
     fn start_tainting(&self, settings: &Settings, turn: &Turn<'_, '_>) -> GroupState {
         let schedulable = |node: &NodeId| turn.seen.node(*node).is_some_and(|object| !object.unschedulable);
-        let nodes = self.selected.iter().map(|machine| machine.node).filter(schedulable);
-        let ahead = if settings.release.soft_taint { nodes.collect() } else { VecDeque::new() };
-        GroupState::Taint(NodeTaintingProgress { ahead, under_way: None })
+        let nodes = self.instances_to_replace.iter().map(|machine| machine.node).filter(schedulable);
+        let ahead = if settings.release.taints_prefer_no_schedule { nodes.collect() } else { VecDeque::new() };
+        GroupState::Taint(NodeTaintingProgress { pending_nodes: ahead, request_in_flight: None })
     }
 
     fn state_after_tainting(&self) -> GroupState {
-        match (self.surge, self.drain_and_terminate) {
-            (0, false) => GroupState::Over(Ok(())),
-            (0, true) => GroupState::Start,
+        match (self.surge_count, self.drain_and_terminate) {
+            (0, false) => GroupState::Finished(Ok(())),
+            (0, true) => GroupState::StartNextInstance,
             (_, _) => GroupState::Detach,
         }
     }
@@ -245,40 +244,46 @@ impl InstanceGroupUpdate {
     /// one at first.
     fn detach_instances_for_surge(&mut self, turn: &mut Turn<'_, '_>) -> GroupState {
         let done = self.detached.len();
-        let until = if self.none_updated && done == 0 { 1 } else { self.surge };
-        let waiting = self.selected.iter().rev().skip(done).take(until - done);
+        let until = if self.no_instance_updated && done == 0 { 1 } else { self.surge_count };
+        let waiting = self.instances_to_replace.iter().rev().skip(done).take(until - done);
         for machine in waiting.map(|machine| machine.node).collect::<Vec<_>>() {
             self.detached.push(machine);
             if !turn.seen.instance(machine).detached {
                 turn.give(Command::Detach(machine));
-                self.leaving.push(machine);
+                self.removed_instances.push(machine);
                 turn.begin(Unit::Node(machine), StepPhase::SurgeWait);
             }
         }
-        self.none_updated = false;
+        self.no_instance_updated = false;
         GroupState::DetachInterval { until: turn.now() + self.interval }
     }
 
     fn state_after_surge(&mut self, turn: &mut Turn<'_, '_>) -> GroupState {
-        if self.detached.len() < self.surge {
+        if self.detached.len() < self.surge_count {
             return GroupState::Detach;
         }
         for node in &self.detached {
             turn.end(Unit::Node(*node), StepPhase::SurgeWait);
         }
-        if self.drain_and_terminate { GroupState::Start } else { GroupState::Over(Ok(())) }
+        if self.drain_and_terminate { GroupState::StartNextInstance } else { GroupState::Finished(Ok(())) }
     }
 
     fn start_next_instance_update(&mut self, turn: &mut Turn<'_, '_>) -> GroupState {
-        let Some(machine) = self.selected.get(self.started).cloned() else { return GroupState::WaitForRest };
-        self.started += 1;
-        if let Some(place) = self.premarked.iter().position(|node| *node == machine.node) {
+        let Some(machine) = self.instances_to_replace.get(self.started_count).cloned() else {
+            return GroupState::WaitForRemaining;
+        };
+        self.started_count += 1;
+        if let Some(place) = self.soft_tainted_nodes.iter().position(|node| *node == machine.node) {
             turn.end(Unit::Node(machine.node), StepPhase::Premarked);
-            self.premarked.remove(place);
+            self.soft_tainted_nodes.remove(place);
         }
-        self.running.push(InstanceUpdate::new(machine, self.interval));
-        let alone = self.none_updated && self.started == 1;
-        if self.running.len() < self.concurrency && !alone { GroupState::Start } else { GroupState::WaitForOne }
+        self.running_updates.push(InstanceUpdate::new(machine, self.interval));
+        let alone = self.no_instance_updated && self.started_count == 1;
+        if self.running_updates.len() < self.concurrency && !alone {
+            GroupState::StartNextInstance
+        } else {
+            GroupState::WaitForOneInstance
+        }
     }
 
     fn on_instance_finished(
@@ -287,11 +292,11 @@ impl InstanceGroupUpdate {
         settings: &Settings,
         turn: &mut Turn<'_, '_>,
     ) -> GroupState {
-        let member = self.running.remove(running_index);
+        let member = self.running_updates.remove(running_index);
         match member.result() {
             Some(Err(error)) => GroupState::Abort(error.clone()),
-            Some(Ok(())) | None if settings.cloudonly => self.collect_finished_updates(GroupState::Start),
-            Some(Ok(())) | None => GroupState::Gate(ValidationLoop::start_after_instance_update(
+            Some(Ok(())) | None if settings.cloudonly => self.collect_finished_updates(GroupState::StartNextInstance),
+            Some(Ok(())) | None => GroupState::ValidateAfterInstance(ValidationLoop::start_after_instance_update(
                 settings,
                 self.key,
                 Unit::Node(member.node()),
@@ -302,20 +307,23 @@ impl InstanceGroupUpdate {
 
     /// Removes the finished replacements without waiting for the others. Returns `next_state`, or aborts if any failed.
     fn collect_finished_updates(&mut self, next_state: GroupState) -> GroupState {
-        let failed = self.running.iter().find_map(|member| member.result().and_then(|result| result.clone().err()));
-        self.running.retain(|member| member.result().is_none());
+        let failed =
+            self.running_updates.iter().find_map(|member| member.result().and_then(|result| result.clone().err()));
+        self.running_updates.retain(|member| member.result().is_none());
         failed.map_or(next_state, GroupState::Abort)
     }
 
     fn await_remaining_instances(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> Option<GroupState> {
-        let Some(last) = self.running.last().map(InstanceUpdate::node) else { return Some(GroupState::Over(Ok(()))) };
-        if let GroupState::Abort(error) = self.collect_finished_updates(GroupState::WaitForRest) {
+        let Some(last) = self.running_updates.last().map(InstanceUpdate::node) else {
+            return Some(GroupState::Finished(Ok(())));
+        };
+        if let GroupState::Abort(error) = self.collect_finished_updates(GroupState::WaitForRemaining) {
             return Some(GroupState::Abort(error));
         }
-        match (self.running.is_empty(), settings.cloudonly) {
+        match (self.running_updates.is_empty(), settings.cloudonly) {
             (false, _) => None,
-            (true, true) => Some(GroupState::Over(Ok(()))),
-            (true, false) => Some(GroupState::LastGate(ValidationLoop::start_after_instance_update(
+            (true, true) => Some(GroupState::Finished(Ok(()))),
+            (true, false) => Some(GroupState::FinalValidation(ValidationLoop::start_after_instance_update(
                 settings,
                 self.key,
                 Unit::Node(last),
@@ -326,17 +334,17 @@ impl InstanceGroupUpdate {
 
     /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn register_wakeups(&mut self, turn: &mut Turn<'_, '_>) {
-        if self.running.len() > 1 {
-            turn.wait.parts.reserve(self.running.len());
+        if self.running_updates.len() > 1 {
+            turn.wait.parts.reserve(self.running_updates.len());
         }
-        for member in &self.running {
+        for member in &self.running_updates {
             member.register_wakeups(turn);
         }
-        match &mut self.stage {
-            GroupState::FirstGate(gate)
-            | GroupState::DetachGate(gate)
-            | GroupState::Gate(gate)
-            | GroupState::LastGate(gate) => {
+        match &mut self.state {
+            GroupState::ValidateBefore(gate)
+            | GroupState::ValidateAfterDetach(gate)
+            | GroupState::ValidateAfterInstance(gate)
+            | GroupState::FinalValidation(gate) => {
                 gate.register_wakeups(turn);
             }
             GroupState::DetachInterval { until } => {
@@ -346,11 +354,11 @@ impl InstanceGroupUpdate {
             GroupState::Begin
             | GroupState::Taint(_)
             | GroupState::Detach
-            | GroupState::Start
-            | GroupState::WaitForOne
-            | GroupState::WaitForRest
+            | GroupState::StartNextInstance
+            | GroupState::WaitForOneInstance
+            | GroupState::WaitForRemaining
             | GroupState::Abort(_)
-            | GroupState::Over(_) => {}
+            | GroupState::Finished(_) => {}
         }
     }
 }
@@ -380,7 +388,7 @@ impl NodeTaintingProgress {
         settings: &Settings,
         turn: &mut Turn<'_, '_>,
     ) -> Option<Result<(), RollingUpdateError>> {
-        if let Some((order, node)) = self.under_way {
+        if let Some((order, node)) = self.request_in_flight {
             match turn.answer(order)? {
                 Ok(()) | Err(ApiError::NotFound) => {}
                 Err(error) => {
@@ -392,8 +400,8 @@ impl NodeTaintingProgress {
                 }
             }
         }
-        let next = self.ahead.pop_front();
-        self.under_way = next.map(|node| (turn.give(Command::TaintForUpdate(node)), node));
+        let next = self.pending_nodes.pop_front();
+        self.request_in_flight = next.map(|node| (turn.give(Command::TaintForUpdate(node)), node));
         if let Some(node) = next {
             turn.begin(Unit::Node(node), StepPhase::Premarked);
             tainted_nodes.push(node);

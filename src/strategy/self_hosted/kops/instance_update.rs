@@ -17,7 +17,7 @@ use crate::world::store::ApiError;
 
 /// Polling interval while waiting for a load balancer to deregister an instance. kOps drains the node only once the
 /// target is unused. Source: kops `upup/pkg/fi/cloudup/awsup/aws_cloud.go`, `deregisterInstanceFromTargetGroup`.
-const DEREGISTRATION_POLL: Span = Span::secs(5);
+const LB_DEREGISTRATION_POLL_INTERVAL: Span = Span::secs(5);
 
 /// Why an instance group's rolling update failed. The variant determines whether kOps continues with other groups.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,113 +50,119 @@ impl fmt::Display for RollingUpdateError {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct SelectedInstance {
     pub(super) node: NodeId,
-    pub(super) label: String,
+    pub(super) node_name: String,
     /// Whether the instance had a Node object. Without one, the drain is skipped.
-    pub(super) registered: bool,
+    pub(super) has_node_object: bool,
 }
 
 /// The state machine that drains and terminates one instance.
 #[derive(Clone, Debug)]
 pub(super) struct InstanceUpdate {
-    machine: SelectedInstance,
-    interval: Span,
+    instance: SelectedInstance,
+    post_terminate_delay: Span,
     phase: Option<StepPhase>,
     terminated: bool,
-    stage: UpdateState,
+    state: UpdateState,
 }
 
 #[derive(Clone, Debug)]
 enum UpdateState {
     Begin,
     Cordon(u32),
-    Exclude(u32),
+    ExcludeFromBalancers(u32),
     /// Waiting for the API load balancer to deregister the control-plane node.
     Deregister {
-        master: MasterId,
+        control_plane_node: MasterId,
         since: Time,
     },
     Drain(Drain),
-    Settle {
+    PostDrainDelay {
         until: Time,
     },
     Terminate,
-    Interval {
+    PostTerminateDelay {
         until: Time,
     },
-    Over(Result<(), RollingUpdateError>),
+    Finished(Result<(), RollingUpdateError>),
 }
 
 impl InstanceUpdate {
     pub(super) fn new(machine: SelectedInstance, interval: Span) -> InstanceUpdate {
-        InstanceUpdate { machine, interval, phase: None, terminated: false, stage: UpdateState::Begin }
+        InstanceUpdate {
+            instance: machine,
+            post_terminate_delay: interval,
+            phase: None,
+            terminated: false,
+            state: UpdateState::Begin,
+        }
     }
 
     /// Returns the instance being replaced.
     pub(super) fn node(&self) -> NodeId {
-        self.machine.node
+        self.instance.node
     }
 
     /// Returns the result once the instance has been processed.
     pub(super) fn result(&self) -> Option<&Result<(), RollingUpdateError>> {
-        match &self.stage {
-            UpdateState::Over(result) => Some(result),
+        match &self.state {
+            UpdateState::Finished(result) => Some(result),
             UpdateState::Begin
             | UpdateState::Cordon(_)
-            | UpdateState::Exclude(_)
+            | UpdateState::ExcludeFromBalancers(_)
             | UpdateState::Deregister { .. }
             | UpdateState::Drain(_)
-            | UpdateState::Settle { .. }
+            | UpdateState::PostDrainDelay { .. }
             | UpdateState::Terminate
-            | UpdateState::Interval { .. } => None,
+            | UpdateState::PostTerminateDelay { .. } => None,
         }
     }
 
     /// Advances the instance's drain and termination as far as possible.
     pub(super) fn advance_update(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) {
         while let Some(next) = self.next_state(settings, turn) {
-            self.stage = next;
+            self.state = next;
         }
     }
 
     fn next_state(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> Option<UpdateState> {
         let now = turn.now();
-        match &mut self.stage {
+        match &mut self.state {
             UpdateState::Begin => Some(self.begin_cordon_or_terminate(settings, turn)),
             UpdateState::Cordon(order) => {
                 let result = turn.answer(*order)?;
                 Some(self.on_cordoned(result, settings, turn))
             }
-            UpdateState::Exclude(order) => {
+            UpdateState::ExcludeFromBalancers(order) => {
                 let result = turn.answer(*order)?;
                 Some(self.on_excluded_from_lb(result, settings, turn))
             }
-            UpdateState::Deregister { master, since } => {
-                let looks = Poll { phase: *since, period: DEREGISTRATION_POLL }.ticks_at(now);
+            UpdateState::Deregister { control_plane_node: master, since } => {
+                let looks = Poll { phase: *since, period: LB_DEREGISTRATION_POLL_INTERVAL }.ticks_at(now);
                 (looks && !turn.seen.is_balanced(*master)).then(|| self.start_drain(settings, turn))
             }
             UpdateState::Drain(drain) => {
                 let drained = drain.step(turn)?;
                 Some(self.on_drained(&drained, settings, turn))
             }
-            UpdateState::Settle { until } => (now >= *until).then_some(UpdateState::Terminate),
+            UpdateState::PostDrainDelay { until } => (now >= *until).then_some(UpdateState::Terminate),
             UpdateState::Terminate => Some(self.terminate_instance(turn)),
-            UpdateState::Interval { until } => {
+            UpdateState::PostTerminateDelay { until } => {
                 let over = now >= *until;
                 over.then(|| {
                     self.enter_phase(None, turn);
-                    UpdateState::Over(Ok(()))
+                    UpdateState::Finished(Ok(()))
                 })
             }
-            UpdateState::Over(_) => None,
+            UpdateState::Finished(_) => None,
         }
     }
 
     fn begin_cordon_or_terminate(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> UpdateState {
-        if settings.cloudonly || !self.machine.registered {
+        if settings.cloudonly || !self.instance.has_node_object {
             return UpdateState::Terminate;
         }
         self.enter_phase(Some(StepPhase::Cordoned), turn);
-        UpdateState::Cordon(turn.give(Command::Cordon(self.machine.node)))
+        UpdateState::Cordon(turn.give(Command::Cordon(self.instance.node)))
     }
 
     fn on_cordoned(
@@ -169,8 +175,8 @@ impl InstanceUpdate {
             // A node that no longer exists needs no drain.
             Err(ApiError::NotFound) => UpdateState::Terminate,
             Err(error) => self.on_drain_failed(&format!("error cordoning node: {}", error.name()), settings, turn),
-            Ok(()) if settings.release.deregisters => {
-                UpdateState::Exclude(turn.give(Command::ExcludeFromBalancers(self.machine.node)))
+            Ok(()) if settings.release.deregisters_before_drain => {
+                UpdateState::ExcludeFromBalancers(turn.give(Command::ExcludeFromBalancers(self.instance.node)))
             }
             Ok(()) => self.start_drain(settings, turn),
         }
@@ -194,10 +200,10 @@ impl InstanceUpdate {
         // Worker groups have no load balancer of their own; Service load balancers honor the exclusion label. A single
         // API server must stay reachable, or its own node could not be drained (kops issue 14172).
         let deregisters = settings.deregister_control_plane && turn.seen.spec.control_plane.replicas > 1;
-        if let Some(master) = turn.seen.instance(self.machine.node).master.filter(|_| deregisters) {
+        if let Some(master) = turn.seen.instance(self.instance.node).master.filter(|_| deregisters) {
             self.enter_phase(Some(StepPhase::Detaching), turn);
             turn.give(Command::DeregisterServer(master));
-            return UpdateState::Deregister { master, since: turn.now() };
+            return UpdateState::Deregister { control_plane_node: master, since: turn.now() };
         }
         self.start_drain(settings, turn)
     }
@@ -205,12 +211,12 @@ impl InstanceUpdate {
     fn start_drain(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> UpdateState {
         self.enter_phase(Some(StepPhase::Draining), turn);
         let how = DrainSettings { timeout: settings.drain_timeout, ..DrainSettings::new() };
-        UpdateState::Drain(Drain::of_cordoned(self.machine.node, how))
+        UpdateState::Drain(Drain::of_cordoned(self.instance.node, how))
     }
 
     fn on_drained(&mut self, drained: &Drained, settings: &Settings, turn: &mut Turn<'_, '_>) -> UpdateState {
         if drained.retries429 > 0 {
-            let (label, times) = (&self.machine.label, drained.retries429);
+            let (label, times) = (&self.instance.node_name, drained.retries429);
             let times = if times == 1 { "once".to_owned() } else { format!("{times} times") };
             turn.remark(format!("drain of node {label}: blocked evictions were retried {times}"));
         }
@@ -219,11 +225,11 @@ impl InstanceUpdate {
             return self.on_drain_failed(&errors.join(", "), settings, turn);
         }
         self.enter_phase(Some(StepPhase::Detaching), turn);
-        UpdateState::Settle { until: turn.now() + settings.post_drain_delay }
+        UpdateState::PostDrainDelay { until: turn.now() + settings.post_drain_delay }
     }
 
     fn on_drain_failed(&mut self, reason: &str, settings: &Settings, turn: &mut Turn<'_, '_>) -> UpdateState {
-        let text = format!("failed to drain node {}: {reason}", self.machine.label);
+        let text = format!("failed to drain node {}: {reason}", self.instance.node_name);
         self.fail_or_terminate_anyway(RollingUpdateError::Drain(text), settings, turn)
     }
 
@@ -237,7 +243,7 @@ impl InstanceUpdate {
     ) -> UpdateState {
         self.enter_phase(None, turn);
         if settings.fail_on_drain_error {
-            return UpdateState::Over(Err(error));
+            return UpdateState::Finished(Err(error));
         }
         turn.remark(format!("ignoring error: {error}"));
         UpdateState::Terminate
@@ -245,16 +251,16 @@ impl InstanceUpdate {
 
     fn terminate_instance(&mut self, turn: &mut Turn<'_, '_>) -> UpdateState {
         // Terminating an instance that is already gone has no effect.
-        if turn.seen.instance(self.machine.node).running {
-            turn.give(Command::Terminate(self.machine.node));
+        if turn.seen.instance(self.instance.node).running {
+            turn.give(Command::Terminate(self.instance.node));
         }
         self.terminated = true;
         self.enter_phase(Some(StepPhase::Soak), turn);
-        UpdateState::Interval { until: turn.now() + self.interval }
+        UpdateState::PostTerminateDelay { until: turn.now() + self.post_terminate_delay }
     }
 
     fn enter_phase(&mut self, phase: Option<StepPhase>, turn: &mut Turn<'_, '_>) {
-        let unit = Unit::Node(self.machine.node);
+        let unit = Unit::Node(self.instance.node);
         if let Some(left) = std::mem::replace(&mut self.phase, phase) {
             turn.end(unit, left);
         }
@@ -270,21 +276,21 @@ impl InstanceUpdate {
 
     /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
-        match &self.stage {
+        match &self.state {
             UpdateState::Drain(drain) => drain.arm(turn),
-            UpdateState::Settle { until } | UpdateState::Interval { until } => {
+            UpdateState::PostDrainDelay { until } | UpdateState::PostTerminateDelay { until } => {
                 turn.until(*until);
                 turn.blocked(NotYet::Pause);
             }
             UpdateState::Deregister { since, .. } => {
-                turn.until(Poll { phase: *since, period: DEREGISTRATION_POLL }.after(turn.now()));
+                turn.until(Poll { phase: *since, period: LB_DEREGISTRATION_POLL_INTERVAL }.after(turn.now()));
                 turn.blocked(NotYet::Pause);
             }
             UpdateState::Begin
             | UpdateState::Cordon(_)
-            | UpdateState::Exclude(_)
+            | UpdateState::ExcludeFromBalancers(_)
             | UpdateState::Terminate
-            | UpdateState::Over(_) => {
+            | UpdateState::Finished(_) => {
                 if turn.seen.api.is_err() {
                     turn.blocked(NotYet::ApiSilent);
                 }

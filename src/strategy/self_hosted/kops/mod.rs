@@ -10,7 +10,7 @@ mod group;
 mod instance_update;
 mod release;
 mod replacement;
-mod roll;
+mod rolling_update;
 mod settings;
 #[cfg(test)]
 mod tests;
@@ -21,34 +21,34 @@ use crate::strategy::actor::Actor;
 use crate::strategy::entry::{StrategyEntry, Target};
 use crate::world::ids::PoolId;
 pub(in crate::strategy) use release::{KopsRelease, RollingUpdateOptions};
-pub(in crate::strategy) use roll::{API_POLL_INTERVAL, RollingUpdate};
+pub(in crate::strategy) use rolling_update::{API_POLL_INTERVAL, RollingUpdate};
 pub(in crate::strategy) use settings::{GroupRoles, KopsReleaseBehavior};
 use settings::{PresetDefaults, Settings, setting_definitions};
 
 /// The `kops` strategy: current kOps releases.
 pub static KOPS: StrategyEntry = StrategyEntry {
-    entry: &CURRENT_ENTRY,
+    entry: &KOPS_STRATEGY_INFO,
     build: |values| build_kops_actor(values, KopsReleaseBehavior::CURRENT),
     target: Target::Needed,
     hides_etcd: false,
 };
 /// The `kops-1.30` strategy: kOps 1.24 to 1.30.
 pub static KOPS_1_30: StrategyEntry = StrategyEntry {
-    entry: &ENTRY_1_30,
+    entry: &KOPS_1_30_STRATEGY_INFO,
     build: |values| build_kops_actor(values, KopsReleaseBehavior::V1_30),
     target: Target::Needed,
     hides_etcd: false,
 };
 /// The `kops-1.15` strategy: kOps 1.15, which relied on validation instead of long waits.
 pub static KOPS_1_15: StrategyEntry = StrategyEntry {
-    entry: &ENTRY_1_15,
+    entry: &KOPS_1_15_STRATEGY_INFO,
     build: |values| build_kops_actor(values, KopsReleaseBehavior::V1_15),
     target: Target::Needed,
     hides_etcd: false,
 };
 /// The `kops-2018` strategy: kOps 1.9 to 1.12.
 pub static KOPS_2018: StrategyEntry = StrategyEntry {
-    entry: &ENTRY_2018,
+    entry: &KOPS_2018_STRATEGY_INFO,
     build: |values| build_kops_actor(values, KopsReleaseBehavior::V1_9),
     target: Target::Needed,
     hides_etcd: false,
@@ -68,7 +68,7 @@ pub(in crate::strategy) fn build_with_pool_overrides<'v>(
     Box::new(RollingUpdate::new(Settings::from_values(values, release)).with_pool_settings(pools))
 }
 
-static CURRENT_ENTRY: Entry = Entry {
+static KOPS_STRATEGY_INFO: Entry = Entry {
     name: "kops",
     about: "Current kOps (`kops reconcile cluster`): replaces control-plane nodes, then workers with one surge node.",
     details: "kOps updates the control plane's launch templates and replaces those nodes one at a time. Only then does \
@@ -81,11 +81,11 @@ static CURRENT_ENTRY: Entry = Entry {
               worker drain abandons only that instance group. If `instance_groups`, `instance_group_roles`, `force` or \
               `cloudonly` is set, this strategy simulates `kops update cluster --ignore-kubelet-version-skew` followed \
               by `kops rolling-update cluster` on the selected groups.",
-    settings: &CURRENT_SETTINGS,
-    sources: SOURCES,
+    settings: &CURRENT_KOPS_SETTINGS,
+    sources: KOPS_CODE_SOURCES,
 };
 
-static ENTRY_1_30: Entry = Entry {
+static KOPS_1_30_STRATEGY_INFO: Entry = Entry {
     name: "kops-1.30",
     about: "kOps 1.24 to 1.30 (`update cluster`, then `rolling-update cluster`): new workers can be newer than the \
             control plane.",
@@ -93,11 +93,11 @@ static ENTRY_1_30: Entry = Entry {
               and worker launch templates together. A worker launched during the control-plane upgrade, for example \
               by an autoscaler, already runs the new version. A validation that passes on the first attempt after the \
               timeout still counts as a success.",
-    settings: &CURRENT_SETTINGS,
-    sources: SOURCES,
+    settings: &CURRENT_KOPS_SETTINGS,
+    sources: KOPS_CODE_SOURCES,
 };
 
-static CURRENT_SETTINGS: [Setting; 17] = setting_definitions(&PresetDefaults {
+static CURRENT_KOPS_SETTINGS: [Setting; 17] = setting_definitions(&PresetDefaults {
     control_plane_interval: "\"15s\"",
     node_interval: "\"15s\"",
     post_drain_delay: "\"5s\"",
@@ -109,18 +109,18 @@ static CURRENT_SETTINGS: [Setting; 17] = setting_definitions(&PresetDefaults {
     deregister_control_plane: "true",
 });
 
-static ENTRY_1_15: Entry = Entry {
+static KOPS_1_15_STRATEGY_INFO: Entry = Entry {
     name: "kops-1.15",
     about: "kOps 1.15: short waits, one validation between nodes, no surge, no drain timeout.",
     details: "kOps 1.15 works like the `kops` strategy, but without PreferNoSchedule taints, surge or load balancer \
          deregistration. Each instance group starts with one validation, which is not retried. A problem in any \
          instance group fails validation, and validation stops exactly at its timeout. An error in a worker instance \
          group abandons only that group.",
-    settings: &SETTINGS_1_15,
-    sources: SOURCES,
+    settings: &KOPS_1_15_SETTINGS,
+    sources: KOPS_CODE_SOURCES,
 };
 
-static SETTINGS_1_15: [Setting; 17] = setting_definitions(&PresetDefaults {
+static KOPS_1_15_SETTINGS: [Setting; 17] = setting_definitions(&PresetDefaults {
     control_plane_interval: "\"15s\"",
     node_interval: "\"15s\"",
     post_drain_delay: "\"5s\"",
@@ -132,18 +132,18 @@ static SETTINGS_1_15: [Setting; 17] = setting_definitions(&PresetDefaults {
     deregister_control_plane: "false",
 });
 
-static ENTRY_2018: Entry = Entry {
+static KOPS_2018_STRATEGY_INFO: Entry = Entry {
     name: "kops-2018",
     about: "kOps 1.9 to 1.12: long fixed waits, one validation, and control-plane errors do not stop the upgrade.",
     details: "kOps 1.9 to 1.12 works like the `kops-1.15` strategy, but waits five minutes after each control-plane \
               node, four minutes after each worker and 90 seconds after each drain. After an error in a control-plane \
               instance group, kOps continues with the next group, as in 1.9. Each group starts with one validation, \
               so it proceeds only if the cluster looks healthy.",
-    settings: &SETTINGS_2018,
-    sources: SOURCES,
+    settings: &KOPS_2018_SETTINGS,
+    sources: KOPS_CODE_SOURCES,
 };
 
-static SETTINGS_2018: [Setting; 17] = setting_definitions(&PresetDefaults {
+static KOPS_2018_SETTINGS: [Setting; 17] = setting_definitions(&PresetDefaults {
     control_plane_interval: "\"5m\"",
     node_interval: "\"4m\"",
     post_drain_delay: "\"90s\"",
@@ -155,7 +155,7 @@ static SETTINGS_2018: [Setting; 17] = setting_definitions(&PresetDefaults {
     deregister_control_plane: "false",
 });
 
-const SOURCES: &[&str] = &[
+const KOPS_CODE_SOURCES: &[&str] = &[
     "kops pkg/instancegroups/rollingupdate.go",
     "kops pkg/instancegroups/instancegroups.go",
     "kops pkg/validation/validate_cluster.go",

@@ -1,19 +1,19 @@
-//! Single `kops` commands of a given release, as a runbook types them.
+//! Presets for ranges of kOps releases, used to run the individual `kops` commands of a runbook.
 
 use std::sync::LazyLock;
 
-use super::roll::RollingUpdate;
+use super::rolling_update::RollingUpdate;
 use super::settings::{GroupRoles, KopsReleaseBehavior, Settings};
-use super::{CURRENT_ENTRY, ENTRY_1_15, ENTRY_1_30, ENTRY_2018};
+use super::{KOPS_1_15_STRATEGY_INFO, KOPS_1_30_STRATEGY_INFO, KOPS_2018_STRATEGY_INFO, KOPS_STRATEGY_INFO};
 use crate::base::{IntOrPercent, Span, Version};
 
-/// The kOps presets, newest first. Each is used from its Kubernetes minor version up to that of the previous one.
-static RELEASES: LazyLock<[ReleasePreset; 4]> = LazyLock::new(|| {
+/// The kOps presets, newest first. A Kubernetes version uses the first preset whose `from_minor` it has reached.
+static KOPS_RELEASE_PRESETS: LazyLock<[ReleasePreset; 4]> = LazyLock::new(|| {
     let presets = [
-        (&CURRENT_ENTRY, KopsReleaseBehavior::CURRENT, 31),
-        (&ENTRY_1_30, KopsReleaseBehavior::V1_30, 18),
-        (&ENTRY_1_15, KopsReleaseBehavior::V1_15, 15),
-        (&ENTRY_2018, KopsReleaseBehavior::V1_9, 0),
+        (&KOPS_STRATEGY_INFO, KopsReleaseBehavior::CURRENT, 31),
+        (&KOPS_1_30_STRATEGY_INFO, KopsReleaseBehavior::V1_30, 18),
+        (&KOPS_1_15_STRATEGY_INFO, KopsReleaseBehavior::V1_15, 15),
+        (&KOPS_2018_STRATEGY_INFO, KopsReleaseBehavior::V1_9, 0),
     ];
     presets.map(|(entry, release, from_minor)| ReleasePreset {
         name: entry.name,
@@ -33,11 +33,12 @@ struct ReleasePreset {
 #[derive(Clone, Copy, Debug)]
 pub(in crate::strategy) struct KopsRelease(&'static ReleasePreset);
 
-/// The flags of one rolling update, and the cluster spec's `rollingUpdate`. `None` stands for the release's default.
+/// The flags of one kOps rolling update, and the cluster spec's `rollingUpdate`. `None` means the kOps release's
+/// default.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RollingUpdateOptions {
     /// Whether the command is `kops reconcile cluster` rather than `kops rolling-update cluster`.
-    pub(in crate::strategy) reconciles: bool,
+    pub(in crate::strategy) uses_reconcile_command: bool,
     pub(in crate::strategy) roles: GroupRoles,
     pub(in crate::strategy) instance_groups: Vec<String>,
     pub(in crate::strategy) cloudonly: bool,
@@ -57,29 +58,33 @@ pub(crate) struct RollingUpdateOptions {
 impl KopsRelease {
     /// The release that the strategy with this name simulates, if it is a kOps strategy.
     pub(in crate::strategy) fn from_strategy_name(strategy: &str) -> Option<KopsRelease> {
-        RELEASES.iter().find(|preset| preset.name == strategy).map(KopsRelease)
+        KOPS_RELEASE_PRESETS.iter().find(|preset| preset.name == strategy).map(KopsRelease)
     }
 
-    /// The release that is closest to the first one that supports this Kubernetes version.
+    /// Returns the preset closest to the first kOps release that supports this Kubernetes version.
     pub(in crate::strategy) fn for_kubernetes_version(version: Version) -> KopsRelease {
-        let [newer @ .., oldest] = &*RELEASES;
+        let [newer @ .., oldest] = &*KOPS_RELEASE_PRESETS;
         KopsRelease(newer.iter().find(|preset| version.minor >= preset.from_minor).unwrap_or(oldest))
     }
 
     pub(in crate::strategy) fn has_reconcile_command(self) -> bool {
-        self.0.defaults.release.nodes_follow
+        self.0.defaults.release.updates_worker_templates_last
     }
 
     pub(in crate::strategy) fn api_qps_and_burst(self) -> (u32, u32) {
-        self.0.defaults.release.api_rate
+        self.0.defaults.release.api_qps_and_burst
     }
 
-    /// A rolling update that starts at once. Its goal must be the versions of the launch templates.
+    /// Creates a kOps rolling update that starts immediately. The upgrade's target versions must match the launch
+    /// templates.
     pub(in crate::strategy) fn rolling_update(self, options: RollingUpdateOptions) -> RollingUpdate {
         let defaults = &self.0.defaults;
         RollingUpdate::new(Settings {
-            start: Span::ZERO,
-            release: KopsReleaseBehavior { nodes_follow: options.reconciles, ..defaults.release },
+            start_delay: Span::ZERO,
+            release: KopsReleaseBehavior {
+                updates_worker_templates_last: options.uses_reconcile_command,
+                ..defaults.release
+            },
             roles: options.roles,
             instance_groups: options.instance_groups,
             cloudonly: options.cloudonly,

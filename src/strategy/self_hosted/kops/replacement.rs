@@ -9,22 +9,22 @@ use crate::world::messages::fact::{StepPhase, Unit};
 use crate::world::messages::reported::{Reported, Sight};
 use crate::world::store::NodeReady;
 
-/// Time resolution of a replacement's phases in the timeline. Our choice.
-const POLL_INTERVAL: Span = Span::secs(1);
+/// How often a replacement instance is polled to record its phases in the timeline. Our choice.
+const REPLACEMENT_POLL_INTERVAL: Span = Span::secs(1);
 
 /// Tracks the replacement of a terminated or detached instance.
 #[derive(Clone, Debug)]
 pub(super) struct ReplacementNodeTracker {
-    old: NodeId,
-    since: Time,
+    replaced_node: NodeId,
+    started_at: Time,
     stage: ReplacementState,
 }
 
 #[derive(Clone, Copy, Debug)]
 enum ReplacementState {
     /// No replacement has been found among the first `seen` instances.
-    Awaited {
-        seen: usize,
+    AwaitingLaunch {
+        instances_checked: usize,
     },
     Booting(NodeId),
     Joining(NodeId),
@@ -32,26 +32,25 @@ enum ReplacementState {
 }
 
 impl ReplacementNodeTracker {
-    /// Starts tracking the replacement of `replaced_node`.
     pub(super) fn start(replaced_node: NodeId, turn: &mut Turn<'_, '_>) -> ReplacementNodeTracker {
         turn.begin(Unit::Node(replaced_node), StepPhase::Transition);
         ReplacementNodeTracker {
-            old: replaced_node,
-            since: turn.now(),
-            stage: ReplacementState::Awaited { seen: replaced_node.index() + 1 },
+            replaced_node,
+            started_at: turn.now(),
+            stage: ReplacementState::AwaitingLaunch { instances_checked: replaced_node.index() + 1 },
         }
     }
 
-    /// Whether the replacement is not Ready yet.
+    /// Whether the replacement instance's node is not Ready yet.
     pub(super) fn is_pending(&self) -> bool {
         !matches!(self.stage, ReplacementState::Ready)
     }
 
     /// Updates the timeline phase from the replacement's reported state.
     pub(super) fn update_replacement_phase(&mut self, turn: &mut Turn<'_, '_>) {
-        let unit = Unit::Node(self.old);
-        if let ReplacementState::Awaited { seen } = &mut self.stage {
-            let newer = find_replacement_instance(self.old, *seen, turn.seen);
+        let unit = Unit::Node(self.replaced_node);
+        if let ReplacementState::AwaitingLaunch { instances_checked: seen } = &mut self.stage {
+            let newer = find_replacement_instance(self.replaced_node, *seen, turn.seen);
             *seen = turn.seen.machines();
             if let Some(new) = newer {
                 turn.end(unit, StepPhase::Transition);
@@ -77,10 +76,10 @@ impl ReplacementNodeTracker {
         }
     }
 
-    /// Polls for instance changes until the replacement is Ready.
+    /// Registers a poll for instance changes, until the replacement node is Ready.
     pub(super) fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
         if self.is_pending() {
-            turn.poll(Poll { phase: self.since, period: POLL_INTERVAL }, Sight::Machines);
+            turn.poll(Poll { phase: self.started_at, period: REPLACEMENT_POLL_INTERVAL }, Sight::Machines);
         }
     }
 }
@@ -97,7 +96,7 @@ fn find_replacement_instance(
         machine.running && (machine.pool, machine.master, machine.slot) == (gone.pool, gone.master, gone.slot)
     };
     cluster_view
-        .census
+        .instance_index
         .instances_in_slot(gone.slot)
         .take_while(|node| node.index() >= min_instance_index)
         .find(|node| same(cluster_view.instance(*node)))

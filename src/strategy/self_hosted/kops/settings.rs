@@ -15,67 +15,70 @@ pub(super) const VALIDATE_SUCCESS_DELAY: Span = Span::secs(10);
 pub(in crate::strategy) struct KopsReleaseBehavior {
     /// QPS and burst of the API client: 20/50 in current releases (kops `configureRESTConfig`), client-go's 5/10 in
     /// older ones.
-    pub(super) api_rate: (u32, u32),
+    pub(super) api_qps_and_burst: (u32, u32),
     /// Whether the nodes to replace first get a PreferNoSchedule taint. Since 1.18 (kops PR 8021).
-    pub(super) soft_taint: bool,
-    /// Whether kOps labels a node for exclusion from external load balancers before draining it, and deregisters it
-    /// from its group's own. For a control-plane node that is the API load balancer, and kOps waits for completion.
-    /// Since 1.24.
-    pub(super) deregisters: bool,
+    pub(super) taints_prefer_no_schedule: bool,
+    /// Whether kOps, before draining a node, labels it for exclusion from external load balancers and deregisters it
+    /// from its instance group's load balancer. For a control-plane node, kOps waits until it has left the API load
+    /// balancer. Since 1.24.
+    pub(super) deregisters_before_drain: bool,
     /// Whether the validation before an instance group is retried until it passes or times out. Before 1.18 there is
     /// one attempt.
     pub(super) retries_first_validation: bool,
     /// Whether validation gives up exactly at its timeout, as before 1.18. Later releases give up at the first failed
     /// attempt after it.
-    pub(super) exact_timeout: bool,
+    pub(super) stops_exactly_at_timeout: bool,
     /// Whether a validation after the timeout always fails. Since 1.32; in earlier releases the first attempt after the
     /// timeout could still pass.
-    pub(super) firm_timeout: bool,
+    pub(super) fails_validation_after_timeout: bool,
     /// Whether the workers' templates are updated only after the control plane (`kops reconcile cluster`), so that no
     /// new worker is newer than an API server. Since 1.31.
-    pub(super) nodes_follow: bool,
+    pub(super) updates_worker_templates_last: bool,
     /// Whether validation ignores failures in other worker instance groups.
     pub(super) ignores_other_groups: bool,
     /// Whether a validation timeout in a worker instance group stops the whole update (`isExitableError`). In kOps a
     /// failed deregistration does too.
     pub(super) exits_on_timeout: bool,
     /// Whether an error in a control-plane instance group stops the whole update. Since 1.10.
-    pub(super) master_error_stops: bool,
+    pub(super) stops_on_control_plane_error: bool,
 }
 
 impl KopsReleaseBehavior {
     /// The behavior of kOps 1.32 and later.
     pub(in crate::strategy) const CURRENT: KopsReleaseBehavior = KopsReleaseBehavior {
-        api_rate: (20, 50),
-        soft_taint: true,
-        deregisters: true,
+        api_qps_and_burst: (20, 50),
+        taints_prefer_no_schedule: true,
+        deregisters_before_drain: true,
         retries_first_validation: true,
-        exact_timeout: false,
-        firm_timeout: true,
-        nodes_follow: true,
+        stops_exactly_at_timeout: false,
+        fails_validation_after_timeout: true,
+        updates_worker_templates_last: true,
         ignores_other_groups: true,
         exits_on_timeout: true,
-        master_error_stops: true,
+        stops_on_control_plane_error: true,
     };
     /// The behavior of kOps 1.24 to 1.30.
-    pub(in crate::strategy) const V1_30: KopsReleaseBehavior =
-        KopsReleaseBehavior { firm_timeout: false, nodes_follow: false, ..KopsReleaseBehavior::CURRENT };
+    pub(in crate::strategy) const V1_30: KopsReleaseBehavior = KopsReleaseBehavior {
+        fails_validation_after_timeout: false,
+        updates_worker_templates_last: false,
+        ..KopsReleaseBehavior::CURRENT
+    };
     /// The behavior of kOps 1.15.
     pub(in crate::strategy) const V1_15: KopsReleaseBehavior = KopsReleaseBehavior {
-        api_rate: (5, 10),
-        soft_taint: false,
-        deregisters: false,
+        api_qps_and_burst: (5, 10),
+        taints_prefer_no_schedule: false,
+        deregisters_before_drain: false,
         retries_first_validation: false,
-        exact_timeout: true,
-        firm_timeout: false,
-        nodes_follow: false,
+        stops_exactly_at_timeout: true,
+        fails_validation_after_timeout: false,
+        updates_worker_templates_last: false,
         ignores_other_groups: false,
         exits_on_timeout: false,
-        master_error_stops: true,
+        stops_on_control_plane_error: true,
     };
     /// The behavior of kOps 1.9 to 1.12. As in 1.9, an error in a control-plane group does not stop the update.
     pub(in crate::strategy) const V1_9: KopsReleaseBehavior =
-        KopsReleaseBehavior { master_error_stops: false, ..KopsReleaseBehavior::V1_15 };
+        KopsReleaseBehavior { stops_on_control_plane_error: false, ..KopsReleaseBehavior::V1_15 };
 }
 
 /// The roles of the instance groups to update (`--instance-group-roles`).
@@ -90,7 +93,7 @@ pub(in crate::strategy) enum GroupRoles {
 /// The parsed settings of a kOps rolling update.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Settings {
-    pub(super) start: Span,
+    pub(super) start_delay: Span,
     pub(super) control_plane_interval: Span,
     pub(super) node_interval: Span,
     pub(super) post_drain_delay: Span,
@@ -116,13 +119,13 @@ impl Settings {
     /// Whether to run `kops reconcile cluster`, which has no flags to select instance groups, `force` or `cloudonly`.
     pub(super) fn uses_reconcile_command(&self) -> bool {
         let whole = self.instance_groups.is_empty() && self.roles == GroupRoles::All;
-        self.release.nodes_follow && whole && !self.force && !self.cloudonly
+        self.release.updates_worker_templates_last && whole && !self.force && !self.cloudonly
     }
 
     pub(super) fn from_values(values: &Values, release: KopsReleaseBehavior) -> Settings {
         let names = values.text("instance_groups").split(',').map(str::trim);
         Settings {
-            start: values.span("start"),
+            start_delay: values.span("start"),
             control_plane_interval: values.span("control_plane_interval"),
             node_interval: values.span("node_interval"),
             post_drain_delay: values.span("post_drain_delay"),
@@ -161,20 +164,19 @@ pub(super) struct PresetDefaults {
     pub(super) deregister_control_plane: &'static str,
 }
 
-const FLAGS_SOURCE: &str = "kops cmd/kops/rolling-update_cluster.go";
-const FIELDS_SOURCE: &str = "kops pkg/instancegroups/settings.go";
+const KOPS_CLI_FLAGS_SOURCE: &str = "kops cmd/kops/rolling-update_cluster.go";
+const ROLLING_UPDATE_SPEC_SOURCE: &str = "kops pkg/instancegroups/settings.go";
 
-const DURATION: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(7 * 24 * 60) };
+const DURATION_SETTING_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(7 * 24 * 60) };
 
 const fn cli_flag_setting(key: &'static str, kind: Kind, default: &'static str, about: &'static str) -> Setting {
-    Setting { key, about, kind, default, unit: "", source: FLAGS_SOURCE }
+    Setting { key, about, kind, default, unit: "", source: KOPS_CLI_FLAGS_SOURCE }
 }
 
 const fn spec_field_setting(key: &'static str, kind: Kind, default: &'static str, about: &'static str) -> Setting {
-    Setting { key, about, kind, default, unit: "", source: FIELDS_SOURCE }
+    Setting { key, about, kind, default, unit: "", source: ROLLING_UPDATE_SPEC_SOURCE }
 }
 
-// Descriptions of the settings, named after their keys.
 const CONTROL_PLANE_INTERVAL_HELP: &str =
     "Minimum wait after terminating a control-plane instance (--control-plane-interval).";
 const NODE_INTERVAL_HELP: &str = "Minimum wait after terminating a worker instance (--node-interval).";
@@ -210,13 +212,23 @@ pub(super) const fn setting_definitions(preset_defaults: &PresetDefaults) -> [Se
         START,
         cli_flag_setting(
             "control_plane_interval",
-            DURATION,
+            DURATION_SETTING_KIND,
             preset_defaults.control_plane_interval,
             CONTROL_PLANE_INTERVAL_HELP,
         ),
-        cli_flag_setting("node_interval", DURATION, preset_defaults.node_interval, NODE_INTERVAL_HELP),
-        cli_flag_setting("post_drain_delay", DURATION, preset_defaults.post_drain_delay, POST_DRAIN_DELAY_HELP),
-        cli_flag_setting("validation_timeout", DURATION, preset_defaults.validation_timeout, VALIDATION_TIMEOUT_HELP),
+        cli_flag_setting("node_interval", DURATION_SETTING_KIND, preset_defaults.node_interval, NODE_INTERVAL_HELP),
+        cli_flag_setting(
+            "post_drain_delay",
+            DURATION_SETTING_KIND,
+            preset_defaults.post_drain_delay,
+            POST_DRAIN_DELAY_HELP,
+        ),
+        cli_flag_setting(
+            "validation_timeout",
+            DURATION_SETTING_KIND,
+            preset_defaults.validation_timeout,
+            VALIDATION_TIMEOUT_HELP,
+        ),
         Setting {
             unit: "successes",
             ..cli_flag_setting(
@@ -226,7 +238,7 @@ pub(super) const fn setting_definitions(preset_defaults: &PresetDefaults) -> [Se
                 VALIDATE_COUNT_HELP,
             )
         },
-        cli_flag_setting("drain_timeout", DURATION, preset_defaults.drain_timeout, DRAIN_TIMEOUT_HELP),
+        cli_flag_setting("drain_timeout", DURATION_SETTING_KIND, preset_defaults.drain_timeout, DRAIN_TIMEOUT_HELP),
         cli_flag_setting("fail_on_drain_error", Kind::Bool, "true", FAIL_ON_DRAIN_ERROR_HELP),
         cli_flag_setting("fail_on_validate_error", Kind::Bool, "true", FAIL_ON_VALIDATE_ERROR_HELP),
         cli_flag_setting("cloudonly", Kind::Bool, "false", CLOUDONLY_HELP),

@@ -17,21 +17,21 @@ use crate::world::messages::reported::Sight;
 /// A cluster validation loop in progress.
 #[derive(Clone, Debug)]
 pub(super) struct ValidationLoop {
-    unit: Unit,
-    relevant: RelevantInstanceGroups,
+    timeline_unit: Unit,
+    relevant_groups: RelevantInstanceGroups,
     /// Number of consecutive successes required.
-    count: u64,
+    required_successes: u64,
     deadline: Time,
-    exact: bool,
+    stops_exactly_at_deadline: bool,
     /// Whether a validation at or after the deadline fails even if the cluster is healthy.
-    firm: bool,
+    fails_after_deadline: bool,
     /// Whether the first failure ends the loop, without retries.
-    single: bool,
-    passed: u64,
-    next: NextValidationTime,
-    looked: ValidationCache,
+    single_attempt: bool,
+    consecutive_successes: u64,
+    next_validation: NextValidationTime,
+    cache: ValidationCache,
     /// The most recent failure and its message, cached to avoid formatting it again.
-    told: Option<(ValidationFailure, String)>,
+    last_failure: Option<(ValidationFailure, String)>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -52,8 +52,8 @@ impl ValidationLoop {
     ) -> ValidationLoop {
         let single = !settings.release.retries_first_validation;
         ValidationLoop {
-            single,
-            count: 1,
+            single_attempt: single,
+            required_successes: 1,
             ..ValidationLoop::start_after_instance_update(settings, group, timeline_unit, turn)
         }
     }
@@ -67,32 +67,32 @@ impl ValidationLoop {
     ) -> ValidationLoop {
         turn.begin(timeline_unit, StepPhase::Gate);
         ValidationLoop {
-            unit: timeline_unit,
-            relevant: if settings.release.ignores_other_groups {
-                RelevantInstanceGroups::To(group)
+            timeline_unit,
+            relevant_groups: if settings.release.ignores_other_groups {
+                RelevantInstanceGroups::RelevantTo(group)
             } else {
                 RelevantInstanceGroups::All
             },
-            count: settings.validate_count,
+            required_successes: settings.validate_count,
             deadline: turn.now() + settings.validation_timeout,
-            exact: settings.release.exact_timeout,
-            firm: settings.release.firm_timeout,
-            single: false,
-            passed: 0,
-            next: NextValidationTime::At(turn.now()),
-            looked: ValidationCache::default(),
-            told: None,
+            stops_exactly_at_deadline: settings.release.stops_exactly_at_timeout,
+            fails_after_deadline: settings.release.fails_validation_after_timeout,
+            single_attempt: false,
+            consecutive_successes: 0,
+            next_validation: NextValidationTime::At(turn.now()),
+            cache: ValidationCache::default(),
+            last_failure: None,
         }
     }
 
     /// Validates the cluster if a validation is due. Returns the result once the loop has passed or failed.
     pub(super) fn validate_if_due(&mut self, turn: &mut Turn<'_, '_>) -> Option<Result<(), String>> {
         let now = turn.now();
-        let due = match self.next {
+        let due = match self.next_validation {
             NextValidationTime::At(at) => now >= at,
             NextValidationTime::Retry { since } => now > since && retry_schedule(since).ticks_at(now),
         };
-        let result = if self.count == 0 {
+        let result = if self.required_successes == 0 {
             Some(Ok(()))
         } else if due {
             self.validate_cluster_once(turn)
@@ -101,15 +101,15 @@ impl ValidationLoop {
         };
         let result = result.or_else(|| self.check_timeout(turn));
         if result.is_some() {
-            turn.end(self.unit, StepPhase::Gate);
+            turn.end(self.timeline_unit, StepPhase::Gate);
         }
         result
     }
 
     fn validate_cluster_once(&mut self, turn: &mut Turn<'_, '_>) -> Option<Result<(), String>> {
         let now = turn.now();
-        let found = self.looked.first_failure_memoized(turn.seen, self.relevant);
-        if self.firm && now >= self.deadline {
+        let found = self.cache.first_failure_memoized(turn.seen, self.relevant_groups);
+        if self.fails_after_deadline && now >= self.deadline {
             let why = found.map_or_else(
                 || "the cluster became healthy only after the validation timeout".to_owned(),
                 |failure| failure.message(turn.seen),
@@ -117,23 +117,25 @@ impl ValidationLoop {
             return Some(Err(format!("cluster validation failed: {why}")));
         }
         let Some(failure) = found else {
-            self.passed += 1;
-            self.next = NextValidationTime::At(now + VALIDATE_SUCCESS_DELAY);
-            return (self.passed >= self.count).then_some(Ok(()));
+            self.consecutive_successes += 1;
+            self.next_validation = NextValidationTime::At(now + VALIDATE_SUCCESS_DELAY);
+            return (self.consecutive_successes >= self.required_successes).then_some(Ok(()));
         };
-        self.passed = 0;
-        self.next = NextValidationTime::Retry { since: now };
-        let late = !self.exact && now >= self.deadline;
-        (self.single || late).then(|| Err(format!("cluster validation failed: {}", failure.message(turn.seen))))
+        self.consecutive_successes = 0;
+        self.next_validation = NextValidationTime::Retry { since: now };
+        let late = !self.stops_exactly_at_deadline && now >= self.deadline;
+        (self.single_attempt || late).then(|| Err(format!("cluster validation failed: {}", failure.message(turn.seen))))
     }
 
     /// Applies the exact timeout of older kOps releases, which can also expire between two attempts.
     fn check_timeout(&mut self, turn: &Turn<'_, '_>) -> Option<Result<(), String>> {
-        let NextValidationTime::Retry { .. } = self.next else { return None };
-        let over = self.exact && turn.now() >= self.deadline;
+        let NextValidationTime::Retry { .. } = self.next_validation else { return None };
+        let over = self.stops_exactly_at_deadline && turn.now() >= self.deadline;
         over.then(|| {
-            let why =
-                self.looked.first_failure_memoized(turn.seen, self.relevant).map(|failure| failure.message(turn.seen));
+            let why = self
+                .cache
+                .first_failure_memoized(turn.seen, self.relevant_groups)
+                .map(|failure| failure.message(turn.seen));
             Err(format!(
                 "cluster validation timed out: {}",
                 why.unwrap_or_else(|| "the cluster became healthy only after the timeout".into())
@@ -144,7 +146,7 @@ impl ValidationLoop {
     /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn register_wakeups(&mut self, turn: &mut Turn<'_, '_>) {
         let now = turn.now();
-        match self.next {
+        match self.next_validation {
             NextValidationTime::At(at) => {
                 turn.until(at);
                 turn.blocked(NotYet::Pause);
@@ -152,11 +154,15 @@ impl ValidationLoop {
             NextValidationTime::Retry { since } => {
                 let tick = retry_schedule(since);
                 turn.poll(tick, Sight::Anything);
-                turn.until(if self.exact { self.deadline } else { tick.from(self.deadline).max(tick.after(now)) });
-                match self.looked.recheck_or_find_failure(turn.seen, self.relevant) {
+                turn.until(if self.stops_exactly_at_deadline {
+                    self.deadline
+                } else {
+                    tick.from(self.deadline).max(tick.after(now))
+                });
+                match self.cache.recheck_or_find_failure(turn.seen, self.relevant_groups) {
                     Some(failure) => {
-                        self.told.take_if(|(told, _)| *told != failure);
-                        let (_, words) = self.told.get_or_insert_with(|| (failure, failure.message(turn.seen)));
+                        self.last_failure.take_if(|(told, _)| *told != failure);
+                        let (_, words) = self.last_failure.get_or_insert_with(|| (failure, failure.message(turn.seen)));
                         turn.blocked(NotYet::Gate(words.clone()));
                     }
                     // The cluster became valid between two attempts, so wake up for the next attempt to recheck it.

@@ -25,7 +25,7 @@ struct WebhookConnection {
     /// The backend pod of the current HTTP/2 connection.
     pod: Option<PodId>,
     /// Until when the API server keeps using a connection that has silently died.
-    dead_until: Option<Time>,
+    dead_connection_until: Option<Time>,
     /// Number of webhook calls so far. Seeds each call's random samples.
     calls: u64,
 }
@@ -44,16 +44,16 @@ pub struct Refusing {
 /// The connections of all API servers to webhook backends, and the webhooks that are currently blocking writes.
 #[derive(Clone, Debug, Default)]
 pub(super) struct AdmissionState {
-    lines: BTreeMap<(MasterId, WebhookId), WebhookConnection>,
-    refusing: BTreeMap<WebhookId, Refusing>,
+    connections: BTreeMap<(MasterId, WebhookId), WebhookConnection>,
+    blocking_webhooks: BTreeMap<WebhookId, Refusing>,
 }
 
 /// A failed webhook call for a write. `ignored` is set if the webhook's `failurePolicy` is `Ignore`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FailedWebhookCall {
     webhook: WebhookId,
-    loss: Loss,
-    ignored: bool,
+    failure_reason: Loss,
+    failure_policy_ignore: bool,
 }
 
 /// Returns the operation and resource of a write as named in webhook rules, or `None` if the model never sends it to
@@ -186,7 +186,7 @@ impl Api {
             let (took, failure) = self.call_and_record_webhook(server, webhook, api_operation, ctx);
             wait += took;
             failed.extend(failure);
-            if failure.is_some_and(|failure| !failure.ignored) {
+            if failure.is_some_and(|failure| !failure.failure_policy_ignore) {
                 return (wait, failed);
             }
         }
@@ -209,13 +209,13 @@ impl Api {
         let spec = &ctx.spec.webhooks[webhook];
         let (took, loss) = self.simulate_webhook_call(server, webhook, spec, ctx);
         let Some(loss) = loss else {
-            self.admission.refusing.remove(&webhook);
+            self.admission.blocking_webhooks.remove(&webhook);
             return (took, None);
         };
         if spec.fails {
-            self.admission.refusing.insert(webhook, Refusing { webhook, loss, write: api_operation });
+            self.admission.blocking_webhooks.insert(webhook, Refusing { webhook, loss, write: api_operation });
         }
-        (took, Some(FailedWebhookCall { webhook, loss, ignored: !spec.fails }))
+        (took, Some(FailedWebhookCall { webhook, failure_reason: loss, failure_policy_ignore: !spec.fails }))
     }
 
     /// Simulates one webhook call. Returns its duration and, if it fails, the cause.
@@ -227,14 +227,14 @@ impl Api {
         ctx: &Ctx<'_>,
     ) -> (Span, Option<Loss>) {
         let (node, version) = (self.servers[server].node, self.servers[server].version);
-        let line = self.admission.lines.entry((server, webhook)).or_default();
+        let line = self.admission.connections.entry((server, webhook)).or_default();
         line.calls += 1;
         let name = Name::new("webhook").with(Name::new(&spec.name)).part(server.index() as u64);
         let mut draw = ctx.draw(Purpose::Webhook, name, line.calls);
-        if line.dead_until.is_some_and(|until| until > ctx.now) {
+        if line.dead_connection_until.is_some_and(|until| until > ctx.now) {
             return (spec.timeout, Some(Loss::BlackHole));
         }
-        line.dead_until = None;
+        line.dead_connection_until = None;
         let answered = |draw: &mut crate::engine::Draw| {
             let (there, back) = (ctx.spec.timings.network.sample(draw), ctx.spec.timings.network.sample(draw));
             let took = there + ctx.spec.apps[spec.app].latency.sample(draw) + back;
@@ -244,7 +244,7 @@ impl Api {
         let kept = line.pod.take().filter(|pod| !ctx.store.pods().now(*pod).gone);
         if let Some(pod) = kept {
             if !reached(pod) {
-                line.dead_until = Some(ctx.now + dead_connection_timeout_of(version));
+                line.dead_connection_until = Some(ctx.now + dead_connection_timeout_of(version));
                 return (spec.timeout, Some(Loss::BlackHole));
             }
             if ctx.serving.answers(pod) {
@@ -278,8 +278,8 @@ impl Api {
         let Some(pending) = self.requests.get_mut(id) else { return };
         pending.admitting = false;
         let (server, failed) = (pending.server, std::mem::take(&mut pending.failed));
-        let refused = failed.iter().any(|failed| !failed.ignored);
-        for FailedWebhookCall { webhook, loss, ignored } in failed {
+        let refused = failed.iter().any(|failed| !failed.failure_policy_ignore);
+        for FailedWebhookCall { webhook, failure_reason: loss, failure_policy_ignore: ignored } in failed {
             ctx.note(Fact::WebhookFailed { webhook, master: server, loss, ignored });
         }
         if refused {
@@ -288,9 +288,11 @@ impl Api {
         self.propose_to_etcd(id, ctx);
     }
 
-    /// If the request is an eviction that no failed webhook call rejects, its pod and the webhooks that did not answer.
+    /// Returns the pod to evict and the webhooks whose failed calls were ignored. Returns `None` if the request is not
+    /// an eviction, or if a failed webhook call rejects it.
     pub(crate) fn eviction_in_admission(&mut self, id: RequestId) -> Option<(PodId, Vec<WebhookId>)> {
-        let pending = self.requests.get_mut(id).filter(|pending| pending.failed.iter().all(|call| call.ignored))?;
+        let pending =
+            self.requests.get_mut(id).filter(|pending| pending.failed.iter().all(|call| call.failure_policy_ignore))?;
         let Change::Evict { pod, .. } = pending.change else { return None };
         Some((pod, pending.failed.iter().map(|call| call.webhook).collect()))
     }
@@ -302,6 +304,6 @@ impl Api {
 
     /// Returns the webhooks that are currently blocking writes because their backends do not respond.
     pub fn refusing(&self) -> impl Iterator<Item = &Refusing> {
-        self.admission.refusing.values()
+        self.admission.blocking_webhooks.values()
     }
 }

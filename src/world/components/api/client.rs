@@ -34,17 +34,17 @@ const MAX_HEARTBEAT_FAILURES: u64 = 2;
 pub(super) const REQUEST_TIMEOUT: Span = Span::secs(60);
 /// How long client-go waits before retrying a request that an overloaded API server rejected.
 /// Source: apiserver `maxinflight.go` (`Retry-After: 1`), client-go `rest/with_retry.go`.
-pub(super) const RETRY_AFTER: Span = Span::secs(1);
+pub(super) const OVERLOAD_RETRY_AFTER: Span = Span::secs(1);
 /// A kubelet or kube-proxy counts as cut off after this long without a working API server. Shorter than the Lease
 /// renewal interval.
-pub(super) const CUT_OFF_THRESHOLD: Span = Span::secs(5);
+pub(super) const API_UNREACHABLE_THRESHOLD: Span = Span::secs(5);
 
 /// How a client reaches an API server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Route {
-    /// Directly to the API server on the client's own control-plane node.
+    /// The client connects directly to the API server on its own control-plane node.
     Local(MasterId),
-    /// Through the load balancer, which picks an API server for each new connection.
+    /// The client connects through the load balancer, which picks an API server for each new connection.
     Balanced,
 }
 
@@ -52,11 +52,11 @@ pub enum Route {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ConnectionState {
     /// Connected to the API server on this control-plane node.
-    To(MasterId),
+    Connected(MasterId),
     /// The connection looks open to the client, but the API server no longer responds.
     Hung(MasterId),
-    /// Not connected.
-    Broken,
+    /// The client has no connection to an API server.
+    Disconnected,
 }
 
 /// Retry state of a client whose local API server is down. To save events, its connection attempts are not scheduled
@@ -64,7 +64,7 @@ pub(super) enum ConnectionState {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct DeferredReconnect {
     /// Time of the client's next connection attempt.
-    pub(super) next: Time,
+    pub(super) next_attempt_at: Time,
     /// The client's connection generation when its reconnect was deferred. The entry is stale if that has changed.
     pub(super) generation: u32,
 }
@@ -75,57 +75,57 @@ pub(super) struct ApiClient {
     pub(super) kind: ClientKind,
     pub(super) name: Name,
     pub(super) route: Route,
-    pub(super) link: ConnectionState,
+    pub(super) connection: ConnectionState,
     /// Whether the client's process is running.
     pub(super) running: bool,
     /// Whether the process of a leader-elected component has exited since it connected. It will open a new connection.
-    pub(super) ended: bool,
+    pub(super) exited_since_connect: bool,
     /// Whether the client's component was last told that its writes succeed.
-    pub(super) served: bool,
+    pub(super) can_write: bool,
     /// When the client's writes began to fail.
-    pub(super) unserved_since: Time,
+    pub(super) writes_failing_since: Time,
     /// The value last reported for this client in a `Fact::ClientServed` trace event.
-    pub(super) told: bool,
+    pub(super) last_traced_can_write: bool,
     /// Number of connection attempts so far. Seeds each attempt's random samples.
-    pub(super) dials: u32,
+    pub(super) dial_count: u32,
     /// Number of consecutive failed connection attempts.
-    pub(super) failures: u32,
+    pub(super) consecutive_dial_failures: u32,
     /// Set while the client is waiting for its local API server to listen again.
-    pub(super) parked: Option<DeferredReconnect>,
+    pub(super) deferred_reconnect: Option<DeferredReconnect>,
     /// Incremented when the connection state changes, so that stale `Redials` and `FindsSilence` events are ignored.
     pub(super) generation: u32,
     /// Number of requests sent so far. Seeds each request's random samples.
-    pub(super) sent: u32,
+    pub(super) requests_sent: u32,
     /// The Kubernetes version of the client's process.
     pub(super) version: Version,
     /// Whether the client detects dead connections with HTTP/2 pings.
-    pings: bool,
+    uses_http2_pings: bool,
     /// Whether the client's reflectors reconnect with exponential backoff.
-    backs_off: bool,
+    reconnects_with_backoff: bool,
     /// Whether a kubelet of this version closes its connections after failed heartbeats.
-    heartbeat_closes: bool,
+    closes_on_failed_heartbeat: bool,
     /// Whether the client closed an unresponsive connection and has not had a working one since.
-    pub(super) gave_up: bool,
+    pub(super) closed_dead_connection: bool,
     /// Whether each pod status update needs a GET before the PATCH, which costs a second rate-limit token.
     status_needs_get: bool,
     /// Requests per second and burst of each token bucket. Each controller has its own bucket.
-    rate: (u32, u32),
+    qps_and_burst: (u32, u32),
     /// Rate-limit state for each class of request, created on first use. Most clients use at most one class.
-    lanes: Vec<RateLimitClass>,
+    rate_limit_classes: Vec<RateLimitClass>,
 }
 
 /// A class of requests that shares one token bucket.
 #[derive(Clone, Debug)]
 struct RateLimitClass {
-    number: u8,
+    class_id: u8,
     bucket: Bucket,
     /// When the last request of this rate-limit class reaches the API server. Keeps requests on one connection in
     /// order.
-    arrival: Time,
+    last_arrival_at: Time,
 }
 
-/// Number of the rate-limit class for requests that are not rate-limited.
-const UNLIMITED_CLASS: u8 = 8;
+/// Identifier of the rate-limit class for requests that are not rate-limited.
+const NO_RATE_LIMIT_CLASS_ID: u8 = 8;
 
 /// Returns how long a process of this version takes to detect that a connection has silently died.
 pub(super) fn dead_connection_timeout_of(version: Version) -> Span {
@@ -138,25 +138,25 @@ impl ApiClient {
             kind,
             name,
             route,
-            link: ConnectionState::Broken,
+            connection: ConnectionState::Disconnected,
             running: false,
-            ended: false,
-            served: false,
-            unserved_since: Time::ZERO,
-            told: false,
-            dials: 0,
-            failures: 0,
-            parked: None,
+            exited_since_connect: false,
+            can_write: false,
+            writes_failing_since: Time::ZERO,
+            last_traced_can_write: false,
+            dial_count: 0,
+            consecutive_dial_failures: 0,
+            deferred_reconnect: None,
             generation: 0,
-            sent: 0,
+            requests_sent: 0,
             version,
-            pings: false,
-            backs_off: false,
-            heartbeat_closes: false,
-            gave_up: false,
+            uses_http2_pings: false,
+            reconnects_with_backoff: false,
+            closes_on_failed_heartbeat: false,
+            closed_dead_connection: false,
             status_needs_get: false,
-            rate: (0, 0),
-            lanes: Vec::new(),
+            qps_and_burst: (0, 0),
+            rate_limit_classes: Vec::new(),
         };
         client.apply_version(version);
         client
@@ -166,20 +166,20 @@ impl ApiClient {
     pub(super) fn apply_version(&mut self, version: Version) {
         let behaviour = Behaviour::of(version);
         self.version = version;
-        self.pings = behaviour.http2_ping;
-        self.backs_off = behaviour.reflector_backoff;
-        self.heartbeat_closes = behaviour.heartbeat_closes;
+        self.uses_http2_pings = behaviour.http2_ping;
+        self.reconnects_with_backoff = behaviour.reflector_backoff;
+        self.closes_on_failed_heartbeat = behaviour.heartbeat_closes;
         self.status_needs_get = behaviour.status_needs_get;
         let rate = match self.kind {
             ClientKind::Kubelet(_) => behaviour.kubelet_qps,
             // The controller manager's rate limit comes from the scenario, whatever the version.
-            ClientKind::Elected(Component::ControllerManager, _) => self.rate,
+            ClientKind::Elected(Component::ControllerManager, _) => self.qps_and_burst,
             // The scheduler's default QPS and burst. Source: kube-scheduler's component config.
             ClientKind::Elected(Component::Scheduler, _) => (50, 100),
             // Effectively unlimited: ingress-nginx sets 1e6 (cmd/nginx/main.go), and Envoy control planes do likewise.
             ClientKind::Router(..) => (0, 0),
             ClientKind::Proxy(_) => (5, 10),
-            // Unlimited until the upgrade tool sets its own rate.
+            // An upgrade tool's client has no rate limit until the tool sets one.
             ClientKind::Operator(_) => (0, 0),
         };
         self.set_rate_limit(rate);
@@ -187,24 +187,27 @@ impl ApiClient {
 
     /// Sets the rate limit as (requests per second, burst) and refills the token buckets.
     pub(super) fn set_rate_limit(&mut self, qps_and_burst: (u32, u32)) {
-        self.rate = qps_and_burst;
+        self.qps_and_burst = qps_and_burst;
         let full = Bucket::new(qps_and_burst.0, qps_and_burst.1);
-        self.lanes.iter_mut().filter(|lane| lane.number != UNLIMITED_CLASS).for_each(|lane| lane.bucket = full);
+        self.rate_limit_classes
+            .iter_mut()
+            .filter(|lane| lane.class_id != NO_RATE_LIMIT_CLASS_ID)
+            .for_each(|lane| lane.bucket = full);
     }
 
     fn rate_limit_class_mut(&mut self, class_index: u8) -> &mut RateLimitClass {
-        let place = self.lanes.iter().position(|lane| lane.number == class_index).unwrap_or_else(|| {
-            let (qps, burst) = if class_index == UNLIMITED_CLASS { (0, 0) } else { self.rate };
+        let place = self.rate_limit_classes.iter().position(|lane| lane.class_id == class_index).unwrap_or_else(|| {
+            let (qps, burst) = if class_index == NO_RATE_LIMIT_CLASS_ID { (0, 0) } else { self.qps_and_burst };
             let bucket = Bucket::new(qps, burst);
-            self.lanes.reserve_exact(1);
-            self.lanes.push(RateLimitClass { number: class_index, bucket, arrival: Time::ZERO });
-            self.lanes.len() - 1
+            self.rate_limit_classes.reserve_exact(1);
+            self.rate_limit_classes.push(RateLimitClass { class_id: class_index, bucket, last_arrival_at: Time::ZERO });
+            self.rate_limit_classes.len() - 1
         });
-        &mut self.lanes[place]
+        &mut self.rate_limit_classes[place]
     }
 
     /// Takes rate-limit tokens for `change`, and returns when the request leaves the client and when it reaches the API
-    /// server. `network_delay` is the network delay.
+    /// server.
     pub(super) fn reserve_send_and_arrival_times(
         &mut self,
         change: &Change,
@@ -219,7 +222,7 @@ impl ApiClient {
             | Change::RegisterNode { .. }
             | Change::UnmountVolume { .. }
             | Change::Renew { .. }
-            | Change::Lease { .. } => (UNLIMITED_CLASS, 1),
+            | Change::Lease { .. } => (NO_RATE_LIMIT_CLASS_ID, 1),
             Change::NodeTaints { .. } | Change::DeleteNode { .. } => (1, 1),
             Change::CreatePod { .. } | Change::CreatePodAt { .. } | Change::DeletePod { .. } => (2, 1),
             Change::Endpoints { .. } => (3, 1),
@@ -241,13 +244,13 @@ impl ApiClient {
         };
         let lane = self.rate_limit_class_mut(lane);
         let departs = lane.bucket.take(tokens, now);
-        lane.arrival = lane.arrival.max(departs + network_delay);
-        (departs, lane.arrival)
+        lane.last_arrival_at = lane.last_arrival_at.max(departs + network_delay);
+        (departs, lane.last_arrival_at)
     }
 
     /// Returns how long this client takes to detect that its connection has silently died.
     pub(super) fn dead_connection_timeout(&self) -> Span {
-        if self.pings { PING_FINDS_DEAD } else { TCP_GIVES_UP }
+        if self.uses_http2_pings { PING_FINDS_DEAD } else { TCP_GIVES_UP }
     }
 
     /// Whether the client keeps a watch open, and therefore reconnects without waiting for its next request.
@@ -260,10 +263,12 @@ impl ApiClient {
     /// `None` if the client does not close connections on failed heartbeats.
     pub(super) fn failed_heartbeat_disconnect_at(&self, ctx: &Ctx<'_>) -> Option<Time> {
         match self.kind {
-            ClientKind::Kubelet(_) if self.heartbeat_closes && self.gave_up => Some(ctx.now + HEARTBEAT_TIMEOUT),
-            ClientKind::Kubelet(node) if self.heartbeat_closes => {
+            ClientKind::Kubelet(_) if self.closes_on_failed_heartbeat && self.closed_dead_connection => {
+                Some(ctx.now + HEARTBEAT_TIMEOUT)
+            }
+            ClientKind::Kubelet(node) if self.closes_on_failed_heartbeat => {
                 let tries = HEARTBEAT_TIMEOUT * MAX_HEARTBEAT_FAILURES;
-                Some((ctx.pulses.next(node, self.unserved_since) + tries).max(ctx.now))
+                Some((ctx.pulses.next(node, self.writes_failing_since) + tries).max(ctx.now))
             }
             ClientKind::Kubelet(_)
             | ClientKind::Proxy(_)
@@ -276,9 +281,10 @@ impl ApiClient {
     /// Returns the time from the start of a failed connection attempt, which took `attempt_time`, to the next attempt.
     /// `retry` is the leader election retry period, and `jitter(base)` returns a random span below `base`.
     pub(super) fn reconnect_delay(&self, attempt_time: Span, retry: Span, jitter: impl FnOnce(Span) -> Span) -> Span {
-        let wait = match self.backs_off {
+        let wait = match self.reconnects_with_backoff {
             true => {
-                let base = (RECONNECT_BACKOFF_BASE * (1 << self.failures.min(6))).min(RECONNECT_BACKOFF_MAX);
+                let base =
+                    (RECONNECT_BACKOFF_BASE * (1 << self.consecutive_dial_failures.min(6))).min(RECONNECT_BACKOFF_MAX);
                 base + jitter(base)
             }
             false => LEGACY_RECONNECT_INTERVAL,

@@ -1,7 +1,7 @@
 //! Client connections to API servers, made through the load balancer or locally, and pinned to one server until they
 //! break.
 
-use super::client::{CUT_OFF_THRESHOLD, ConnectionState, DIAL_TIMEOUT, DeferredReconnect, Route};
+use super::client::{API_UNREACHABLE_THRESHOLD, ConnectionState, DIAL_TIMEOUT, DeferredReconnect, Route};
 use super::{Api, ApiEvent, skew};
 use crate::base::{Span, Time, Version};
 use crate::world::ids::{ClientId, MasterId};
@@ -20,11 +20,11 @@ impl Api {
         let who = &mut self.clients[client];
         who.apply_version(version);
         who.running = true;
-        who.failures = 0;
-        who.gave_up = false;
+        who.consecutive_dial_failures = 0;
+        who.closed_dead_connection = false;
         who.generation += 1;
-        who.link = ConnectionState::Broken;
-        who.unserved_since = ctx.now;
+        who.connection = ConnectionState::Disconnected;
+        who.writes_failing_since = ctx.now;
         self.reconnect(client, ctx);
         self.trace_client_access(client, ctx);
     }
@@ -33,8 +33,8 @@ impl Api {
     pub fn client_began(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         self.clients[client].running = true;
         if let Ok(master) = self.pick_server(client, ctx) {
-            self.clients[client].link = ConnectionState::To(master);
-            self.clients[client].served = true;
+            self.clients[client].connection = ConnectionState::Connected(master);
+            self.clients[client].can_write = true;
         }
         self.trace_client_access(client, ctx);
     }
@@ -42,10 +42,11 @@ impl Api {
     /// Emits a trace event if the client has gained or lost API service. Upgrade tools are skipped, because they
     /// connect only on demand.
     fn trace_client_access(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
-        let served = self.clients[client].served && matches!(self.clients[client].link, ConnectionState::To(_));
+        let served =
+            self.clients[client].can_write && matches!(self.clients[client].connection, ConnectionState::Connected(_));
         let who = &mut self.clients[client];
-        if who.told != served && !matches!(who.kind, ClientKind::Operator(_)) {
-            who.told = served;
+        if who.last_traced_can_write != served && !matches!(who.kind, ClientKind::Operator(_)) {
+            who.last_traced_can_write = served;
             ctx.note(Fact::ClientServed { client: who.kind, served });
         }
     }
@@ -56,9 +57,11 @@ impl Api {
         self.awaits(client, ctx);
         let who = &mut self.clients[client];
         who.running = false;
-        who.served = false;
+        who.can_write = false;
         who.generation += 1;
-        if let ConnectionState::To(master) = std::mem::replace(&mut who.link, ConnectionState::Broken) {
+        if let ConnectionState::Connected(master) =
+            std::mem::replace(&mut who.connection, ConnectionState::Disconnected)
+        {
             self.exit_if_drained(master, ctx);
         }
     }
@@ -68,12 +71,12 @@ impl Api {
     /// any component.
     fn pick_server(&mut self, client: ClientId, ctx: &Ctx<'_>) -> Result<MasterId, ApiError> {
         let who = &mut self.clients[client];
-        who.dials += 1;
+        who.dial_count += 1;
         let master = match who.route {
             Route::Local(master) => master,
             Route::Balanced if ctx.net.api_cut || !is_host_connected(who.kind, ctx) => return Err(ApiError::Timeout),
             Route::Balanced => {
-                let (name, ordinal) = (who.name, u64::from(who.dials));
+                let (name, ordinal) = (who.name, u64::from(who.dial_count));
                 return self.route_connection(name, ordinal, ctx).map(|(master, _)| master).map_err(|(error, _)| error);
             }
         };
@@ -99,17 +102,17 @@ impl Api {
         }
     }
 
-    fn on_connected(&mut self, client: ClientId, master: MasterId, ctx: &mut Ctx<'_>) {
+    fn on_connected(&mut self, client: ClientId, server_id: MasterId, ctx: &mut Ctx<'_>) {
         let who = &mut self.clients[client];
-        who.link = ConnectionState::To(master);
-        who.ended = false;
-        who.failures = 0;
+        who.connection = ConnectionState::Connected(server_id);
+        who.exited_since_connect = false;
+        who.consecutive_dial_failures = 0;
         who.generation += 1;
-        let (client_version, server) = (who.version, self.servers[master].version);
+        let (client_version, server) = (who.version, self.servers[server_id].version);
         // A terminating API server without etcd accepts connections but serves nothing, so it cannot violate version
         // skew.
-        if self.servers[master].etcd && !skew::allows_client_version(who.kind, client_version, server) {
-            ctx.note(Fact::SkewBroken { master, server, client: client_version });
+        if self.servers[server_id].etcd_available && !skew::is_client_skew_allowed(who.kind, client_version, server) {
+            ctx.note(Fact::SkewBroken { master: server_id, server, client: client_version });
         }
         self.update_client_access(client, ctx);
         self.resume_watch(client, ctx);
@@ -118,22 +121,23 @@ impl Api {
     /// Tries to reconnect a disconnected client, and arranges another attempt if that fails.
     pub(super) fn reconnect(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         let who = &self.clients[client];
-        if !who.running || who.link != ConnectionState::Broken {
+        if !who.running || who.connection != ConnectionState::Disconnected {
             return;
         }
         if let Err((_, wasted)) = self.dial(client, ctx) {
             let who = &mut self.clients[client];
-            who.failures += 1;
-            let long = ctx.now.since(who.unserved_since) >= CUT_OFF_THRESHOLD;
+            who.consecutive_dial_failures += 1;
+            let long = ctx.now.since(who.writes_failing_since) >= API_UNREACHABLE_THRESHOLD;
             if long {
                 self.set_client_access(client, false, ctx);
             }
             let who = &self.clients[client];
             match who.route {
-                Route::Local(master) if !who.served && !self.servers[master].accepts_connections() => {
+                Route::Local(master) if !who.can_write && !self.servers[master].accepts_connections() => {
                     let (next, generation) =
                         (ctx.now + self.sample_reconnect_delay(client, wasted, ctx), who.generation);
-                    self.clients[client].parked = Some(DeferredReconnect { next, generation });
+                    self.clients[client].deferred_reconnect =
+                        Some(DeferredReconnect { next_attempt_at: next, generation });
                 }
                 Route::Local(_) | Route::Balanced => self.schedule_reconnect(client, wasted, ctx),
             }
@@ -148,7 +152,7 @@ impl Api {
 
     fn sample_reconnect_delay(&self, client: ClientId, attempt_time: Span, ctx: &Ctx<'_>) -> Span {
         let who = &self.clients[client];
-        let mut draw = ctx.draw(Purpose::Backoff, who.name, u64::from(who.dials));
+        let mut draw = ctx.draw(Purpose::Backoff, who.name, u64::from(who.dial_count));
         let retry = ctx.spec.control_plane.controllers.retry_period;
         who.reconnect_delay(attempt_time, retry, |base| draw.span_below(base))
     }
@@ -157,10 +161,11 @@ impl Api {
     /// now. They are not scheduled as events (see `DeferredReconnect`).
     #[inline]
     pub(super) fn count_skipped_reconnects(&mut self, client: ClientId, ctx: &Ctx<'_>) {
-        if let Some(parked) = self.clients[client].parked.filter(|parked| parked.next < ctx.now) {
+        if let Some(parked) = self.clients[client].deferred_reconnect.filter(|parked| parked.next_attempt_at < ctx.now)
+        {
             let is_current = parked.generation == self.clients[client].generation;
-            self.clients[client].parked = is_current.then(|| DeferredReconnect {
-                next: self.count_failed_dials_until_now(client, parked.next, ctx),
+            self.clients[client].deferred_reconnect = is_current.then(|| DeferredReconnect {
+                next_attempt_at: self.count_failed_dials_until_now(client, parked.next_attempt_at, ctx),
                 ..parked
             });
         }
@@ -172,23 +177,23 @@ impl Api {
         let wasted = self.sample_network_delay(client, ctx) * 2;
         while next_attempt < ctx.now {
             let who = &mut self.clients[client];
-            (who.dials, who.failures) = (who.dials + 1, who.failures + 1);
+            (who.dial_count, who.consecutive_dial_failures) = (who.dial_count + 1, who.consecutive_dial_failures + 1);
             next_attempt += self.sample_reconnect_delay(client, wasted, ctx);
         }
         next_attempt
     }
 
     /// Schedules the next connection attempt of each client that was waiting for this local API server to listen.
-    pub(super) fn resume_deferred_reconnects(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+    pub(super) fn resume_deferred_reconnects(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
-            if self.clients[client].route != Route::Local(master) {
+            if self.clients[client].route != Route::Local(server_id) {
                 continue;
             }
             self.count_skipped_reconnects(client, ctx);
             let who = &mut self.clients[client];
-            let (parked, generation) = (who.parked.take(), who.generation);
+            let (parked, generation) = (who.deferred_reconnect.take(), who.generation);
             if let Some(parked) = parked.filter(|parked| parked.generation == generation && who.running) {
-                ctx.at(parked.next, Event::Api(ApiEvent::Redials { client, generation }));
+                ctx.at(parked.next_attempt_at, Event::Api(ApiEvent::Redials { client, generation }));
             }
         }
     }
@@ -203,14 +208,14 @@ impl Api {
     }
 
     /// Moves every connected, load-balanced client to one API server, as a series of reconnections can.
-    pub(crate) fn pin_clients_to(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+    pub(crate) fn pin_clients_to(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
             let who = &self.clients[client];
             if who.route == Route::Balanced
-                && matches!(who.link, ConnectionState::To(_))
-                && self.servers[master].accepts_connections()
+                && matches!(who.connection, ConnectionState::Connected(_))
+                && self.servers[server_id].accepts_connections()
             {
-                self.on_connected(client, master, ctx);
+                self.on_connected(client, server_id, ctx);
             }
         }
     }
@@ -218,7 +223,7 @@ impl Api {
     /// Closes the client's connection. The client notices and re-establishes its watch immediately, and backs off only
     /// if that fails. Source: client-go `tools/cache/reflector.go`, the watch loop.
     pub(super) fn close_connection(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
-        if self.clients[client].link != ConnectionState::Broken {
+        if self.clients[client].connection != ConnectionState::Disconnected {
             self.mark_disconnected(client, true, ctx);
         }
     }
@@ -228,10 +233,10 @@ impl Api {
     fn mark_disconnected(&mut self, client: ClientId, fail_in_flight: bool, ctx: &mut Ctx<'_>) {
         self.awaits(client, ctx);
         let who = &mut self.clients[client];
-        if matches!(who.link, ConnectionState::To(_)) && who.served {
-            who.unserved_since = ctx.now;
+        if matches!(who.connection, ConnectionState::Connected(_)) && who.can_write {
+            who.writes_failing_since = ctx.now;
         }
-        who.link = ConnectionState::Broken;
+        who.connection = ConnectionState::Disconnected;
         who.generation += 1;
         if !who.running {
             return;
@@ -254,16 +259,16 @@ impl Api {
 
     /// Ends all connections to an API server. If `clients_see_close` is set the clients see the close; otherwise their
     /// connections hang.
-    pub(super) fn cut_connections_to(&mut self, master: MasterId, clients_see_close: bool, ctx: &mut Ctx<'_>) {
+    pub(super) fn cut_connections_to(&mut self, server_id: MasterId, clients_see_close: bool, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
-            match self.clients[client].link {
-                ConnectionState::To(server) | ConnectionState::Hung(server)
-                    if server == master && clients_see_close =>
+            match self.clients[client].connection {
+                ConnectionState::Connected(server) | ConnectionState::Hung(server)
+                    if server == server_id && clients_see_close =>
                 {
                     self.close_connection(client, ctx)
                 }
-                ConnectionState::To(server) if server == master => self.hang_connection(client, ctx),
-                ConnectionState::To(_) | ConnectionState::Hung(_) | ConnectionState::Broken => {}
+                ConnectionState::Connected(server) if server == server_id => self.hang_connection(client, ctx),
+                ConnectionState::Connected(_) | ConnectionState::Hung(_) | ConnectionState::Disconnected => {}
             }
         }
     }
@@ -271,13 +276,13 @@ impl Api {
     /// Makes the client's connection hang. The client detects this through HTTP/2 pings, failed heartbeats or the TCP
     /// timeout.
     pub(super) fn hang_connection(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
-        let ConnectionState::To(master) = self.clients[client].link else { return };
+        let ConnectionState::Connected(master) = self.clients[client].connection else { return };
         self.awaits(client, ctx);
         let who = &mut self.clients[client];
-        who.link = ConnectionState::Hung(master);
+        who.connection = ConnectionState::Hung(master);
         who.generation += 1;
-        if who.served {
-            who.unserved_since = ctx.now;
+        if who.can_write {
+            who.writes_failing_since = ctx.now;
         }
         let (generation, silent) = (who.generation, ctx.now + who.dead_connection_timeout());
         let at = self.clients[client].failed_heartbeat_disconnect_at(ctx).map_or(silent, |at| at.min(silent));
@@ -288,7 +293,7 @@ impl Api {
 
     /// Recovers a hung connection if the network path is restored before the client has given up on it.
     fn recover_hung_connection(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
-        if let ConnectionState::Hung(master) = self.clients[client].link {
+        if let ConnectionState::Hung(master) = self.clients[client].connection {
             let node = self.servers[master].node;
             let whole = !ctx.net.api_cut && ctx.net.reaches(node) && is_host_connected(self.clients[client].kind, ctx);
             if !whole {
@@ -304,18 +309,22 @@ impl Api {
     /// Recomputes whether the client's writes succeed, and notifies its component of any change.
     pub(super) fn update_client_access(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         let who = &self.clients[client];
-        let served = match who.link {
-            ConnectionState::To(master) => {
+        let served = match who.connection {
+            ConnectionState::Connected(master) => {
                 let server = &self.servers[master];
-                who.running && server.accepts_connections() && server.etcd && !ctx.net.etcd_cut && !self.etcd_full
+                who.running
+                    && server.accepts_connections()
+                    && server.etcd_available
+                    && !ctx.net.etcd_cut
+                    && !self.etcd_full
             }
-            ConnectionState::Hung(_) | ConnectionState::Broken => false,
+            ConnectionState::Hung(_) | ConnectionState::Disconnected => false,
         };
         let who = &mut self.clients[client];
-        if matches!(who.link, ConnectionState::To(_)) && who.running {
+        if matches!(who.connection, ConnectionState::Connected(_)) && who.running {
             // Cancel any `FindsSilence` event scheduled for an earlier outage.
             who.generation += 1;
-            who.gave_up &= !served;
+            who.closed_dead_connection &= !served;
             let generation = who.generation;
             if !served && let Some(at) = who.failed_heartbeat_disconnect_at(ctx) {
                 ctx.at(at, Event::Api(ApiEvent::FindsSilence { client, generation }));
@@ -327,14 +336,14 @@ impl Api {
 
     /// Closes a connection that the client has found to be unresponsive.
     pub(super) fn close_dead_connection(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
-        self.clients[client].gave_up = true;
+        self.clients[client].closed_dead_connection = true;
         self.close_connection(client, ctx);
     }
 
     /// Notifies all clients of this API server whether their writes succeed.
-    pub(super) fn update_access_of_clients(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+    pub(super) fn update_access_of_clients(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
-            if self.clients[client].link == ConnectionState::To(master) {
+            if self.clients[client].connection == ConnectionState::Connected(server_id) {
                 self.update_client_access(client, ctx);
             }
         }
@@ -342,10 +351,10 @@ impl Api {
 
     /// Notifies only the leader-elected clients of this API server whether their writes succeed. They notice an outage
     /// early because they renew their Lease every two seconds.
-    pub(super) fn update_access_of_elected_clients(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+    pub(super) fn update_leader_election_client_access(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
             let who = &self.clients[client];
-            if who.link == ConnectionState::To(master) && matches!(who.kind, ClientKind::Elected(..)) {
+            if who.connection == ConnectionState::Connected(server_id) && matches!(who.kind, ClientKind::Elected(..)) {
                 self.update_client_access(client, ctx);
             }
         }
@@ -374,18 +383,18 @@ impl Api {
         // If the host runs an API server, clients on any host can be affected.
         let concerned: Vec<ClientId> = match self.servers.iter().any(|server| server.node == node) {
             true => self.clients.ids().collect(),
-            false => self.followers.clients_on(node).collect(),
+            false => self.watchers.clients_on(node).collect(),
         };
         for client in concerned {
             let on_host = match self.clients[client].kind {
                 ClientKind::Kubelet(at) | ClientKind::Proxy(at) | ClientKind::Router(_, at) => at == node,
                 ClientKind::Elected(..) | ClientKind::Operator(_) => false,
             };
-            let to_host = match self.clients[client].link {
-                ConnectionState::To(master) | ConnectionState::Hung(master) => {
+            let to_host = match self.clients[client].connection {
+                ConnectionState::Connected(master) | ConnectionState::Hung(master) => {
                     self.servers[master].node == node && self.clients[client].route == Route::Balanced
                 }
-                ConnectionState::Broken => false,
+                ConnectionState::Disconnected => false,
             };
             if (on_host && self.clients[client].route == Route::Balanced) || to_host {
                 match reaches {
@@ -406,9 +415,9 @@ impl Api {
     pub fn may_answer(&self, client: ClientId, ctx: &Ctx<'_>) -> bool {
         let takes = |master: MasterId| {
             let server = &self.servers[master];
-            self.rotation.backends[master].used
+            self.load_balancer.backends[master].in_rotation
                 && server.accepts_connections()
-                && server.etcd
+                && server.etcd_available
                 && ctx.net.reaches(server.node)
         };
         let goes_on = self.clients[client].running && !ctx.net.etcd_cut && !ctx.net.api_cut;
@@ -420,12 +429,12 @@ impl Api {
     /// # Errors
     /// Returns the error with which the request would fail.
     pub fn probe(&mut self, client: ClientId, ctx: &mut Ctx<'_>) -> Result<(), ApiError> {
-        let master = match self.clients[client].link {
-            ConnectionState::To(master) => master,
+        let master = match self.clients[client].connection {
+            ConnectionState::Connected(master) => master,
             ConnectionState::Hung(_) => return Err(ApiError::Timeout),
-            ConnectionState::Broken => self.dial(client, ctx).map_err(|(error, _)| error)?,
+            ConnectionState::Disconnected => self.dial(client, ctx).map_err(|(error, _)| error)?,
         };
-        match self.servers[master].etcd && !ctx.net.etcd_cut {
+        match self.servers[master].etcd_available && !ctx.net.etcd_cut {
             true => Ok(()),
             false => Err(ApiError::Unavailable),
         }

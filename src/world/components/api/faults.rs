@@ -67,34 +67,34 @@ impl Api {
 
     /// Adds `by` to the time that the load balancer takes to apply health changes and deregistrations.
     pub fn balancer_lags(&mut self, by: Span) {
-        self.rotation.lag = by;
+        self.load_balancer.injected_delay = by;
     }
 
     /// Simulates overload by delaying each write to this API server by `wait`. Lease renewals are exempt.
     pub fn set_queue(&mut self, master: MasterId, wait: Span) {
-        self.servers[master].queue = wait;
+        self.servers[master].injected_write_delay = wait;
     }
 
     /// Makes the load balancer's health checks of this API server alternately fail and pass for the durations in
     /// `turns`. `None` restores normal checks.
     pub fn balancer_flaps(&mut self, master: MasterId, turns: Option<(Span, Span)>, ctx: &mut Ctx<'_>) {
         let server = &mut self.servers[master];
-        server.turns = turns;
-        server.flap += 1;
-        // `toggle_flapping_health_check` inverts this, so flapping begins with a failing period.
-        server.unseen = false;
+        server.flap_durations = turns;
+        server.flap_generation += 1;
+        // `toggle_flapping_health_check` inverts this flag, so flapping begins with a failing period.
+        server.forced_unhealthy = false;
         match turns {
-            Some(_) => self.toggle_flapping_health_check(master, self.servers[master].flap, ctx),
+            Some(_) => self.toggle_flapping_health_check(master, self.servers[master].flap_generation, ctx),
             None => self.check_health(master, ctx),
         }
     }
 
-    pub(super) fn toggle_flapping_health_check(&mut self, master: MasterId, generation: u32, ctx: &mut Ctx<'_>) {
-        let server = &mut self.servers[master];
-        let Some((fail, pass)) = server.turns.filter(|_| server.flap == generation) else { return };
-        server.unseen = !server.unseen;
-        let lasting = if server.unseen { fail } else { pass };
-        ctx.after(lasting, Event::Api(ApiEvent::Flaps { master, generation }));
-        self.check_health(master, ctx);
+    pub(super) fn toggle_flapping_health_check(&mut self, server_id: MasterId, generation: u32, ctx: &mut Ctx<'_>) {
+        let server = &mut self.servers[server_id];
+        let Some((fail, pass)) = server.flap_durations.filter(|_| server.flap_generation == generation) else { return };
+        server.forced_unhealthy = !server.forced_unhealthy;
+        let lasting = if server.forced_unhealthy { fail } else { pass };
+        ctx.after(lasting, Event::Api(ApiEvent::Flaps { master: server_id, generation }));
+        self.check_health(server_id, ctx);
     }
 }

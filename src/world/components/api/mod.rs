@@ -69,7 +69,7 @@ pub enum ApiEvent {
     Delivers {
         /// The client that receives the watch events.
         client: ClientId,
-        /// The last revision delivered.
+        /// The last store revision that the watch delivers.
         revision: Revision,
     },
     /// A disconnected client tries to reconnect.
@@ -173,14 +173,14 @@ pub enum ApiEvent {
 pub struct Api {
     clients: IdVec<ClientId, ApiClient>,
     servers: IdVec<MasterId, ApiServerState>,
-    rotation: ApiLoadBalancer,
+    load_balancer: ApiLoadBalancer,
     requests: Requests,
     admission: AdmissionState,
     /// Tracks which clients receive which watch events.
-    followers: publish::Watchers,
+    watchers: publish::Watchers,
     /// The numbers of responding API servers and of API servers in rotation, as last reported in a `Fact::ApiServes`
     /// trace event.
-    told: (u32, u32),
+    reported_server_counts: (u32, u32),
     /// Whether etcd has exceeded its space quota and accepts at most deletions.
     etcd_full: bool,
 }
@@ -191,11 +191,11 @@ impl Api {
         let mut api = Api {
             clients: IdVec::new(),
             servers: IdVec::new(),
-            rotation: ApiLoadBalancer::default(),
+            load_balancer: ApiLoadBalancer::default(),
             requests: Requests::default(),
             admission: AdmissionState::default(),
-            followers: publish::Watchers::default(),
-            told: (0, 0),
+            watchers: publish::Watchers::default(),
+            reported_server_counts: (0, 0),
             etcd_full: false,
         };
         machines.iter().for_each(|node| api.add_server(*node, version, true, ctx));
@@ -209,14 +209,14 @@ impl Api {
         let interval = ctx.spec.control_plane.load_balancer.interval;
         let phase = ctx.draw(Purpose::Phase, Name::new("api-balancer").part(index), 0).span_below(interval);
         self.servers.push(ApiServerState::new(Name::new("apiserver").part(index), node, version));
-        self.rotation.backends.push(rotation::ApiTarget {
-            phase: Time::ZERO + phase,
+        self.load_balancer.backends.push(rotation::ApiTarget {
+            health_check_offset: Time::ZERO + phase,
             registered,
-            used: false,
-            passes: false,
-            generation: 0,
-            registration: 0,
-            resigned: false,
+            in_rotation: false,
+            passes_health_check: false,
+            health_generation: 0,
+            registration_generation: 0,
+            released_virtual_ip: false,
         });
     }
 
@@ -224,7 +224,7 @@ impl Api {
     /// table.
     pub fn add_client(&mut self, kind: ClientKind, name: Name, route: Route, version: Version) -> ClientId {
         let client = self.clients.push(ApiClient::new(kind, name, route, version));
-        self.followers.add(kind, client);
+        self.watchers.add(kind, client);
         client
     }
 
@@ -238,10 +238,10 @@ impl Api {
         for master in self.servers.ids() {
             let server = &mut self.servers[master];
             server.stage = server::ServerStage::Ready;
-            (server.etcd, server.etcd_missed) = (true, false);
+            (server.etcd_available, server.etcd_check_failing) = (true, false);
             server.starts = 1;
-            let backend = &mut self.rotation.backends[master];
-            (backend.used, backend.passes) = (true, true);
+            let backend = &mut self.load_balancer.backends[master];
+            (backend.in_rotation, backend.passes_health_check) = (true, true);
         }
         self.assign_virtual_ip(ctx);
         self.trace_availability(ctx);
@@ -281,30 +281,33 @@ impl Api {
                 self.start(master, node, version, ctx);
             }
             ApiEvent::LivenessFails { master, generation } => {
-                if self.servers[master].liveness == generation {
+                if self.servers[master].liveness_generation == generation {
                     self.on_liveness_failure(master, ctx);
                 }
             }
             ApiEvent::EtcdMissed { master, generation } => {
-                if self.servers[master].liveness == generation {
-                    self.servers[master].etcd_missed = true;
+                if self.servers[master].liveness_generation == generation {
+                    self.servers[master].etcd_check_failing = true;
                     self.check_health(master, ctx);
                 }
             }
             ApiEvent::StallNoticed { master, generation } => {
-                if self.servers[master].liveness == generation {
+                if self.servers[master].liveness_generation == generation {
                     self.update_access_of_clients(master, ctx);
                 }
             }
             ApiEvent::Deregistered { master, generation } => {
-                let backend = &self.rotation.backends[master];
-                if backend.registration == generation && backend.used {
+                let backend = &self.load_balancer.backends[master];
+                if backend.registration_generation == generation && backend.in_rotation {
                     self.set_in_rotation(master, false, ctx);
                 }
             }
             ApiEvent::Marked { master, generation, used } => {
-                let backend = &self.rotation.backends[master];
-                if backend.generation == generation && backend.used != used && (backend.registered || !used) {
+                let backend = &self.load_balancer.backends[master];
+                if backend.health_generation == generation
+                    && backend.in_rotation != used
+                    && (backend.registered || !used)
+                {
                     self.set_in_rotation(master, used, ctx);
                 }
             }
@@ -317,26 +320,26 @@ impl Api {
         }
     }
 
-    fn is_current_generation(&self, master: MasterId, generation: u32) -> bool {
-        self.servers[master].generation == generation
+    fn is_current_generation(&self, server_id: MasterId, generation: u32) -> bool {
+        self.servers[server_id].generation == generation
     }
 
     /// Whether this API server would respond to a new request: it is reachable, listening and has a working etcd.
-    fn is_responsive(&self, master: MasterId, ctx: &Ctx<'_>) -> bool {
-        let server = &self.servers[master];
-        server.accepts_connections() && server.etcd && !ctx.net.etcd_cut && ctx.net.reaches(server.node)
+    fn is_responsive(&self, server_id: MasterId, ctx: &Ctx<'_>) -> bool {
+        let server = &self.servers[server_id];
+        server.accepts_connections() && server.etcd_available && !ctx.net.etcd_cut && ctx.net.reaches(server.node)
     }
 
     /// Emits a trace event if the number of API servers in rotation, or the number of those that respond, has changed.
     fn trace_availability(&mut self, ctx: &mut Ctx<'_>) {
         let candidates = match ctx.net.api_cut {
             true => Vec::new(),
-            false => self.possible_targets(ctx),
+            false => self.possible_connection_targets(ctx),
         };
         let answering = candidates.iter().filter(|master| self.is_responsive(**master, ctx)).count() as u32;
         let told = (answering, candidates.len() as u32);
-        if self.told != told {
-            self.told = told;
+        if self.reported_server_counts != told {
+            self.reported_server_counts = told;
             ctx.note(Fact::ApiServes { answering: told.0, in_rotation: told.1 });
         }
     }
@@ -344,7 +347,7 @@ impl Api {
     /// Samples the one-way network delay for the client's current request.
     fn sample_network_delay(&self, client: ClientId, ctx: &Ctx<'_>) -> Span {
         let client = &self.clients[client];
-        ctx.spec.timings.network.sample(&mut ctx.draw(Purpose::Network, client.name, u64::from(client.sent)))
+        ctx.spec.timings.network.sample(&mut ctx.draw(Purpose::Network, client.name, u64::from(client.requests_sent)))
     }
 
     /// Whether the API server process on this control-plane node is running, even if it is not listening.
@@ -374,24 +377,24 @@ impl Api {
 
     /// Returns the API server that the client is connected to, even if that connection has silently died.
     pub fn connected_to(&self, client: ClientId) -> Option<MasterId> {
-        match self.clients[client].link {
-            client::ConnectionState::To(master) | client::ConnectionState::Hung(master) => Some(master),
-            client::ConnectionState::Broken => None,
+        match self.clients[client].connection {
+            client::ConnectionState::Connected(master) | client::ConnectionState::Hung(master) => Some(master),
+            client::ConnectionState::Disconnected => None,
         }
     }
 
     /// Returns since when the client's writes have been failing, or `None` if they currently succeed.
     pub fn unserved_since(&self, client: ClientId) -> Option<Time> {
         let client = &self.clients[client];
-        let served = client.served && matches!(client.link, client::ConnectionState::To(_));
-        (!served).then_some(client.unserved_since)
+        let served = client.can_write && matches!(client.connection, client::ConnectionState::Connected(_));
+        (!served).then_some(client.writes_failing_since)
     }
 
     /// Returns the number of running clients whose writes currently fail.
     pub fn unserved(&self) -> usize {
         let waits = |client: &ClientId| {
             let client = &self.clients[*client];
-            client.running && !client.ended && !client.served
+            client.running && !client.exited_since_connect && !client.can_write
         };
         self.clients.ids().filter(waits).count()
     }
@@ -399,56 +402,61 @@ impl Api {
     /// Returns a bit set of the control-plane nodes that are registered with the load balancer or still receive new
     /// connections.
     pub fn balanced(&self) -> u64 {
-        let targets = self.rotation.backends.entries().filter(|(_, backend)| backend.registered || backend.used);
+        let targets =
+            self.load_balancer.backends.entries().filter(|(_, backend)| backend.registered || backend.in_rotation);
         targets.fold(0, |set, (master, _)| set | 1_u64.checked_shl(master.0).unwrap_or(0))
     }
 
     /// Registers a control-plane node with the load balancer again, for example after its machine was replaced.
     pub fn register(&mut self, master: MasterId) {
-        let backend = &mut self.rotation.backends[master];
+        let backend = &mut self.load_balancer.backends[master];
         backend.registered = true;
-        backend.resigned = false;
-        backend.registration += 1;
+        backend.released_virtual_ip = false;
+        backend.registration_generation += 1;
     }
 
     /// Re-evaluates the load balancer's health check of an API server. If the result changed, schedules the time at
     /// which the target is marked healthy or unhealthy.
-    fn check_health(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+    fn check_health(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         let balancer = &ctx.spec.control_plane.load_balancer;
-        let server = &self.servers[master];
+        let server = &self.servers[server_id];
         let reachable = ctx.net.reaches(server.node) && !ctx.net.api_cut;
         let passes = reachable
-            && !server.unseen
+            && !server.forced_unhealthy
             && match balancer.check {
                 crate::world::spec::HealthCheck::Tcp => server.accepts_connections(),
-                crate::world::spec::HealthCheck::Healthz => server.accepts_connections() && !server.etcd_missed,
+                crate::world::spec::HealthCheck::Healthz => server.accepts_connections() && !server.etcd_check_failing,
                 crate::world::spec::HealthCheck::Readyz => {
-                    server.stage == server::ServerStage::Ready && !server.etcd_missed
+                    server.stage == server::ServerStage::Ready && !server.etcd_check_failing
                 }
             };
-        let backend = &mut self.rotation.backends[master];
-        let passes = passes && !backend.resigned;
-        if backend.passes != passes {
-            backend.passes = passes;
-            backend.generation += 1;
-            let generation = backend.generation;
-            if backend.used != passes {
-                let at = self.health_change_effective_at(master, reachable, ctx);
+        let backend = &mut self.load_balancer.backends[server_id];
+        let passes = passes && !backend.released_virtual_ip;
+        if backend.passes_health_check != passes {
+            backend.passes_health_check = passes;
+            backend.health_generation += 1;
+            let generation = backend.health_generation;
+            if backend.in_rotation != passes {
+                let at = self.health_change_effective_at(server_id, reachable, ctx);
                 ctx.at(
                     at,
-                    crate::world::messages::event::Event::Api(ApiEvent::Marked { master, generation, used: passes }),
+                    crate::world::messages::event::Event::Api(ApiEvent::Marked {
+                        master: server_id,
+                        generation,
+                        used: passes,
+                    }),
                 );
             }
         }
         self.trace_availability(ctx);
     }
 
-    fn set_in_rotation(&mut self, master: MasterId, in_rotation: bool, ctx: &mut Ctx<'_>) {
-        self.rotation.backends[master].used = in_rotation;
-        ctx.note(Fact::ServerInRotation { master, used: in_rotation });
+    fn set_in_rotation(&mut self, server_id: MasterId, in_rotation: bool, ctx: &mut Ctx<'_>) {
+        self.load_balancer.backends[server_id].in_rotation = in_rotation;
+        ctx.note(Fact::ServerInRotation { master: server_id, used: in_rotation });
         match ctx.spec.control_plane.load_balancer.balance {
             Balance::Held { preferred } => self.fail_over_virtual_ip(preferred, ctx),
-            Balance::Random | Balance::RoundRobin if !in_rotation => self.cut_connections_if_configured(master, ctx),
+            Balance::Random | Balance::RoundRobin if !in_rotation => self.cut_connections_if_configured(server_id, ctx),
             Balance::Random | Balance::RoundRobin => {}
         }
         self.trace_availability(ctx);
@@ -457,20 +465,20 @@ impl Api {
     /// Deregisters a control-plane node from the load balancer. New connections avoid it after the deregistration
     /// delay.
     pub fn deregister(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
-        let backend = &mut self.rotation.backends[master];
+        let backend = &mut self.load_balancer.backends[master];
         backend.registered = false;
-        backend.registration += 1;
-        let generation = backend.registration;
+        backend.registration_generation += 1;
+        let generation = backend.registration_generation;
         let name = Name::new("api-balancer").part(master.index() as u64);
         let mut draw = ctx.draw(Purpose::Balancer, name.part(1), u64::from(generation));
         let lag = ctx.spec.control_plane.load_balancer.deregistration.sample(&mut draw);
-        let lag = lag + self.rotation.lag;
+        let lag = lag + self.load_balancer.injected_delay;
         ctx.after(lag, crate::world::messages::event::Event::Api(ApiEvent::Deregistered { master, generation }));
     }
 
     fn set_client_access(&mut self, client: ClientId, has_access: bool, ctx: &mut Ctx<'_>) {
-        if self.clients[client].served != has_access {
-            self.clients[client].served = has_access;
+        if self.clients[client].can_write != has_access {
+            self.clients[client].can_write = has_access;
             ctx.notify(Notice::Api(ApiNotice::ClientServed(client, has_access)));
         }
     }

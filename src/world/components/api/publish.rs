@@ -18,28 +18,28 @@ pub(super) struct Watchers {
     /// The API client of each node's kubelet.
     kubelets: IdVec<NodeId, Option<ClientId>>,
     /// The clients that run on each node, sorted by node.
-    on_host: BTreeSet<(NodeId, ClientId)>,
+    clients_by_node: BTreeSet<(NodeId, ClientId)>,
     /// Clients that watch endpoints: ingress controllers, and the kube-proxies of nodes that carry client traffic.
-    proxies: Vec<ClientId>,
+    endpoint_watchers: Vec<ClientId>,
     /// The current leader of each leader-elected component, indexed by `Component`.
-    leading: [Option<ClientId>; 2],
+    leader_clients: [Option<ClientId>; 2],
     /// For each client, the arrival time of its latest delivery (to keep watch events in order) and its number of
     /// deliveries.
-    busy_until: IdVec<ClientId, (Time, u64)>,
+    last_delivery_and_count: IdVec<ClientId, (Time, u64)>,
     /// Deliveries buffered for busy clients, with their arrival times. A busy client reads them only when it finishes
     /// its work, so they need no scheduled events.
-    coming: IdVec<ClientId, VecDeque<(Time, Revision)>>,
+    buffered_deliveries: IdVec<ClientId, VecDeque<(Time, Revision)>>,
     /// Schedules an event for every delivery, even to busy clients. Tests use this to check that buffering does not
     /// change results.
-    eager: bool,
+    buffering_disabled: bool,
 }
 
 impl Watchers {
     pub(super) fn add(&mut self, kind: ClientKind, client: ClientId) {
-        self.busy_until.push((Time::ZERO, 0));
-        self.coming.push(VecDeque::new());
+        self.last_delivery_and_count.push((Time::ZERO, 0));
+        self.buffered_deliveries.push(VecDeque::new());
         if let ClientKind::Kubelet(node) | ClientKind::Proxy(node) | ClientKind::Router(_, node) = kind {
-            self.on_host.insert((node, client));
+            self.clients_by_node.insert((node, client));
         }
         match kind {
             ClientKind::Kubelet(node) => {
@@ -48,31 +48,31 @@ impl Watchers {
                 }
                 self.kubelets[node] = Some(client);
             }
-            ClientKind::Proxy(_) | ClientKind::Router(..) => self.proxies.push(client),
+            ClientKind::Proxy(_) | ClientKind::Router(..) => self.endpoint_watchers.push(client),
             ClientKind::Elected(..) | ClientKind::Operator(_) => {}
         }
     }
 
     pub(super) fn clients_on(&self, node: NodeId) -> impl Iterator<Item = ClientId> + '_ {
         let first = (node, ClientId(0));
-        self.on_host.range(first..).take_while(move |(host, _)| *host == node).map(|(_, client)| *client)
+        self.clients_by_node.range(first..).take_while(move |(host, _)| *host == node).map(|(_, client)| *client)
     }
 
     /// Whether the client is the current leader of its component.
     pub(super) fn is_leader(&self, client: ClientId) -> bool {
-        self.leading.contains(&Some(client))
+        self.leader_clients.contains(&Some(client))
     }
 
     pub(super) fn remove_proxy(&mut self, client: ClientId) {
-        self.proxies.retain(|other| *other != client);
-        self.coming[client] = VecDeque::new();
+        self.endpoint_watchers.retain(|other| *other != client);
+        self.buffered_deliveries[client] = VecDeque::new();
     }
 }
 
 impl Api {
     /// Records that `client` became or stopped being the leader of `component`. Only the leader receives watch events.
     pub fn leads(&mut self, component: Component, client: ClientId, leads: bool) {
-        let leading = &mut self.followers.leading[component as usize];
+        let leading = &mut self.watchers.leader_clients[component as usize];
         if leads {
             *leading = Some(client);
         } else if *leading == Some(client) {
@@ -82,7 +82,7 @@ impl Api {
 
     /// Stops watch deliveries to the kube-proxy of a node that was permanently removed.
     pub fn forget_proxy(&mut self, client: ClientId) {
-        self.followers.remove_proxy(client);
+        self.watchers.remove_proxy(client);
     }
 
     /// Delivers the newest committed revision to every client that watches an object it changed. If `at_work` says that
@@ -115,15 +115,15 @@ impl Api {
                 Touched::Lease(_) => {}
             }
         }
-        let [manager, scheduling] = self.followers.leading;
-        let kubelet = kubelet.and_then(|node| self.followers.kubelets.get(node).copied().flatten());
+        let [manager, scheduling] = self.watchers.leader_clients;
+        let kubelet = kubelet.and_then(|node| self.watchers.kubelets.get(node).copied().flatten());
         for client in [manager.filter(|_| controllers), scheduling.filter(|_| scheduler), kubelet].into_iter().flatten()
         {
             self.schedule_watch_delivery(client, revision, false, ctx);
         }
         if proxies {
-            for index in 0..self.followers.proxies.len() {
-                let client = self.followers.proxies[index];
+            for index in 0..self.watchers.endpoint_watchers.len() {
+                let client = self.watchers.endpoint_watchers[index];
                 self.schedule_watch_delivery(client, revision, at_work(client), ctx);
             }
         }
@@ -133,11 +133,11 @@ impl Api {
     pub(crate) fn resume_watch(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         let follows = match self.clients[client].kind {
             ClientKind::Kubelet(_) | ClientKind::Proxy(_) | ClientKind::Router(..) => true,
-            ClientKind::Elected(component, _) => self.followers.leading[component as usize] == Some(client),
+            ClientKind::Elected(component, _) => self.watchers.leader_clients[component as usize] == Some(client),
             ClientKind::Operator(_) => false,
         };
         let revision = ctx.store.revision();
-        let coming = self.followers.coming[client].iter();
+        let coming = self.watchers.buffered_deliveries[client].iter();
         let arrived = coming.take_while(|(at, _)| *at <= ctx.now).last().map(|(_, revision)| *revision);
         if follows && ctx.cursor(client).max(arrived.unwrap_or_default()) < revision {
             self.schedule_watch_delivery(client, revision, false, ctx);
@@ -146,17 +146,17 @@ impl Api {
 
     fn schedule_watch_delivery(&mut self, client: ClientId, revision: Revision, is_busy: bool, ctx: &mut Ctx<'_>) {
         let who = &self.clients[client];
-        let ConnectionState::To(master) = who.link else { return };
+        let ConnectionState::Connected(master) = who.connection else { return };
         if !who.running {
             return;
         }
         let from = self.watch_ready_at(client, master, ctx);
-        let (busy, deliveries) = self.followers.busy_until[client];
+        let (busy, deliveries) = self.watchers.last_delivery_and_count[client];
         let delay = ctx.spec.timings.watch.sample(&mut ctx.draw(Purpose::WatchDelay, who.name, deliveries));
         let at = busy.max(from + delay);
-        self.followers.busy_until[client] = (at, deliveries + 1);
-        match is_busy && !self.followers.eager {
-            true => self.followers.coming[client].push_back((at, revision)),
+        self.watchers.last_delivery_and_count[client] = (at, deliveries + 1);
+        match is_busy && !self.watchers.buffering_disabled {
+            true => self.watchers.buffered_deliveries[client].push_back((at, revision)),
             false => ctx.at(at, Event::Api(ApiEvent::Delivers { client, revision })),
         }
     }
@@ -164,7 +164,7 @@ impl Api {
     /// Consumes the buffered deliveries that have reached a busy client by `now`, and returns the latest revision among
     /// them.
     pub fn looks_up(&mut self, client: ClientId, now: Time) -> Option<Revision> {
-        let coming = &mut self.followers.coming[client];
+        let coming = &mut self.watchers.buffered_deliveries[client];
         coming.front().filter(|(at, _)| *at <= now)?;
         let many = coming.partition_point(|(at, _)| *at <= now);
         coming.drain(..many).next_back().map(|(_, revision)| revision)
@@ -173,7 +173,7 @@ impl Api {
     /// Turns the client's buffered deliveries that have not arrived yet into scheduled events. Called when the client
     /// stops being busy or loses its connection.
     pub fn awaits(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
-        let coming = &mut self.followers.coming[client];
+        let coming = &mut self.watchers.buffered_deliveries[client];
         if coming.is_empty() {
             return;
         }
@@ -186,12 +186,12 @@ impl Api {
     /// Disables buffering, so that every watch delivery is a scheduled event. For tests.
     #[cfg(test)]
     pub fn delivers_eagerly(&mut self) {
-        self.followers.eager = true;
+        self.watchers.buffering_disabled = true;
     }
 
     /// Whether a watch delivery can reach the client, that is, whether it is running and connected.
     pub fn is_delivered(&self, client: ClientId) -> bool {
-        self.clients[client].running && matches!(self.clients[client].link, ConnectionState::To(_))
+        self.clients[client].running && matches!(self.clients[client].connection, ConnectionState::Connected(_))
     }
 }
 

@@ -37,48 +37,50 @@ pub struct PendingRequest {
 /// A request that has failed for its client is kept until etcd commits it, which for a few requests never happens.
 #[derive(Clone, Debug, Default)]
 pub struct Requests {
-    next: u32,
+    next_id: u32,
     pending: Pool<Option<PendingRequest>>,
-    under_way: usize,
+    in_flight_count: usize,
     /// Index into `pending` for each recent request, newest first. `None` marks a completed request.
-    recent: VecDeque<Option<u32>>,
+    recent_indexes: VecDeque<Option<u32>>,
     /// Maps request ids to indexes into `pending`, for long-lived requests that were moved out of `recent`.
-    older: BTreeMap<u32, u32>,
+    older_indexes: BTreeMap<u32, u32>,
 }
 
-/// Maximum length of the `Requests::recent` index per request in flight. Beyond that, its oldest entries move to
-/// `Requests::older`.
-const MAX_RECENT_PER_REQUEST: usize = 32;
+/// Maximum length of the `Requests::recent_indexes` index per request in flight. Beyond that, its oldest entries move to
+/// `Requests::older_indexes`.
+const MAX_INDEX_ENTRIES_PER_REQUEST: usize = 32;
 
 impl Requests {
     /// Adds a request and returns its new id.
     #[inline]
     pub fn add(&mut self, pending: PendingRequest) -> RequestId {
-        self.recent.push_front(Some(self.pending.put(Some(pending))));
-        self.under_way += 1;
-        self.next += 1;
-        RequestId(self.next - 1)
+        self.recent_indexes.push_front(Some(self.pending.put(Some(pending))));
+        self.in_flight_count += 1;
+        self.next_id += 1;
+        RequestId(self.next_id - 1)
     }
     /// Returns the request, or `None` if it has completed.
     #[inline]
     pub fn get_mut(&mut self, id: RequestId) -> Option<&mut PendingRequest> {
-        let place = match self.recent.get(self.index_in_recent_requests(id)) {
+        let place = match self.recent_indexes.get(self.index_in_recent_requests(id)) {
             Some(place) => (*place)?,
-            None => *self.older.get(&id.0)?,
+            None => *self.older_indexes.get(&id.0)?,
         };
         self.pending[place].as_mut()
     }
     /// Removes and returns the request, or returns `None` if it has already completed.
     #[inline]
     pub fn remove(&mut self, id: RequestId) -> Option<PendingRequest> {
-        let place = match self.recent.get_mut(self.index_in_recent_requests(id)) {
+        let place = match self.recent_indexes.get_mut(self.index_in_recent_requests(id)) {
             Some(place) => place.take()?,
-            None => self.older.remove(&id.0)?,
+            None => self.older_indexes.remove(&id.0)?,
         };
-        self.under_way -= 1;
-        while self.recent.back() == Some(&None) || self.recent.len() > self.under_way * MAX_RECENT_PER_REQUEST {
-            if let Some(Some(stays)) = self.recent.pop_back() {
-                self.older.insert(self.next - 1 - self.recent.len() as u32, stays);
+        self.in_flight_count -= 1;
+        while self.recent_indexes.back() == Some(&None)
+            || self.recent_indexes.len() > self.in_flight_count * MAX_INDEX_ENTRIES_PER_REQUEST
+        {
+            if let Some(Some(stays)) = self.recent_indexes.pop_back() {
+                self.older_indexes.insert(self.next_id - 1 - self.recent_indexes.len() as u32, stays);
             }
         }
         self.pending.free(place);
@@ -86,16 +88,16 @@ impl Requests {
     }
     /// Returns the ids of the requests in flight for which `wanted` is true, oldest first.
     pub fn ids_matching(&self, wanted: impl Fn(&PendingRequest) -> bool) -> Vec<RequestId> {
-        let recent = (self.next - self.recent.len() as u32..).zip(self.recent.iter().rev());
+        let recent = (self.next_id - self.recent_indexes.len() as u32..).zip(self.recent_indexes.iter().rev());
         let recent = recent.filter_map(|(id, place)| Some((id, (*place)?)));
-        let all = self.older.iter().map(|(id, place)| (*id, *place)).chain(recent);
+        let all = self.older_indexes.iter().map(|(id, place)| (*id, *place)).chain(recent);
         all.filter(|(_, place)| self.pending[*place].as_ref().is_some_and(&wanted))
             .map(|(id, _)| RequestId(id))
             .collect()
     }
     /// Returns the number of requests added after `id`, which is its index in `recent`.
     fn index_in_recent_requests(&self, id: RequestId) -> usize {
-        self.next.wrapping_sub(id.0).wrapping_sub(1) as usize
+        self.next_id.wrapping_sub(id.0).wrapping_sub(1) as usize
     }
 }
 
@@ -121,11 +123,11 @@ mod tests {
         let first = requests.add(pending.clone());
         assert!(requests.remove(first).is_some());
         let second = requests.add(pending.clone());
-        for _ in 0..2 * MAX_RECENT_PER_REQUEST {
+        for _ in 0..2 * MAX_INDEX_ENTRIES_PER_REQUEST {
             let brief = requests.add(pending.clone());
             requests.remove(brief);
         }
-        assert!(requests.recent.is_empty(), "one that stays holds no room for those after it");
+        assert!(requests.recent_indexes.is_empty(), "one that stays holds no room for those after it");
         let later: Vec<RequestId> = (0..3).map(|_| requests.add(pending.clone())).collect();
         assert_eq!(requests.ids_matching(|_| true), [vec![second], later].concat());
         assert_ne!(first, second);

@@ -12,19 +12,19 @@ use crate::world::spec::{ApiBalancerSpec, Balance};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ApiTarget {
     /// Health checks of this target run at `phase + k * interval`.
-    pub(super) phase: Time,
+    pub(super) health_check_offset: Time,
     /// Whether the target is registered with the load balancer.
     pub(super) registered: bool,
     /// Whether the target is in rotation and receives new connections.
-    pub(super) used: bool,
+    pub(super) in_rotation: bool,
     /// Whether a health check of the target would pass now.
-    pub(super) passes: bool,
+    pub(super) passes_health_check: bool,
     /// Incremented when the health check result changes, so that stale `ApiEvent::Marked` events are ignored.
-    pub(super) generation: u32,
+    pub(super) health_generation: u32,
     /// Number of registrations and deregistrations so far. Used to ignore stale `Deregistered` events.
-    pub(super) registration: u32,
-    /// Whether the node has given up the API's virtual IP address. Cleared when its machine is up again.
-    pub(super) resigned: bool,
+    pub(super) registration_generation: u32,
+    /// Whether the node has released the API's virtual IP address. Cleared when its instance is up again.
+    pub(super) released_virtual_ip: bool,
 }
 
 /// The API load balancer's view of its targets.
@@ -32,9 +32,9 @@ pub(super) struct ApiTarget {
 pub(super) struct ApiLoadBalancer {
     pub(super) backends: IdVec<MasterId, ApiTarget>,
     /// The target that received the last new connection, or the holder of the virtual IP address.
-    pub(super) turn: Option<MasterId>,
+    pub(super) last_picked_server: Option<MasterId>,
     /// Injected extra delay before any change to a target takes effect.
-    pub(super) lag: Span,
+    pub(super) injected_delay: Span,
 }
 
 impl ApiLoadBalancer {
@@ -52,22 +52,22 @@ impl ApiLoadBalancer {
     }
 
     fn targets_in_rotation(&self) -> Vec<MasterId> {
-        self.backends.entries().filter(|(_, backend)| backend.used).map(|(master, _)| master).collect()
+        self.backends.entries().filter(|(_, backend)| backend.in_rotation).map(|(master, _)| master).collect()
     }
 
     /// Returns the control-plane node that holds the API's virtual IP address. If no node is healthy, the last holder
     /// keeps it.
     pub(super) fn virtual_ip_holder(&self, prefer_first: bool) -> Option<MasterId> {
         let used = self.targets_in_rotation();
-        let first = used.first().copied().or(self.turn);
-        match self.turn.filter(|_| !prefer_first) {
+        let first = used.first().copied().or(self.last_picked_server);
+        match self.last_picked_server.filter(|_| !prefer_first) {
             Some(last) if used.contains(&last) => Some(last),
             Some(last) => used.into_iter().find(|master| *master > last).or(first),
             None => first,
         }
     }
 
-    /// Picks the target for a new connection, excluding those already `already_tried`. Returns `None` if there is none.
+    /// Picks the API server for a new connection, excluding those in `already_tried`. Returns `None` if none is left.
     pub(super) fn pick_target(
         &mut self,
         spec: &ApiBalancerSpec,
@@ -77,14 +77,14 @@ impl ApiLoadBalancer {
         let mut candidates = self.candidate_servers(spec);
         candidates.retain(|master| !already_tried.contains(master));
         let first = *candidates.first()?;
-        let pick = match (spec.balance, self.turn) {
+        let pick = match (spec.balance, self.last_picked_server) {
             (Balance::Held { .. }, _) => first,
             (Balance::Random, _) => candidates[make_rng().below(candidates.len() as u64) as usize],
             // Round robin starts at a random target in each run.
             (Balance::RoundRobin, None) => candidates[make_rng().below(candidates.len() as u64) as usize],
             (Balance::RoundRobin, Some(last)) => *candidates.iter().find(|master| **master > last).unwrap_or(&first),
         };
-        self.turn = Some(pick);
+        self.last_picked_server = Some(pick);
         Some(pick)
     }
 
@@ -98,9 +98,10 @@ impl ApiLoadBalancer {
         checks_time_out: bool,
     ) -> Time {
         let backend = self.backends[target];
-        let threshold = if backend.passes { spec.healthy } else { spec.unhealthy };
-        let last = now.next_tick(backend.phase, spec.interval) + spec.interval * u64::from(threshold.max(1) - 1);
-        if checks_time_out && !backend.passes { last + spec.timeout } else { last + Span::ZERO }
+        let threshold = if backend.passes_health_check { spec.healthy } else { spec.unhealthy };
+        let last =
+            now.next_tick(backend.health_check_offset, spec.interval) + spec.interval * u64::from(threshold.max(1) - 1);
+        if checks_time_out && !backend.passes_health_check { last + spec.timeout } else { last + Span::ZERO }
     }
 }
 
@@ -113,24 +114,27 @@ mod tests {
 
     fn api_target(in_rotation: bool) -> ApiTarget {
         ApiTarget {
-            phase: Time::ZERO,
+            health_check_offset: Time::ZERO,
             registered: true,
-            used: in_rotation,
-            passes: in_rotation,
-            generation: 0,
-            registration: 0,
-            resigned: false,
+            in_rotation,
+            passes_health_check: in_rotation,
+            health_generation: 0,
+            registration_generation: 0,
+            released_virtual_ip: false,
         }
     }
 
-    // Source: HAProxy configuration manual, balance: roundrobin.
+    // Source: HAProxy configuration manual, `balance roundrobin`.
     #[test]
     fn round_robin_spreads_connections_evenly_over_the_targets_in_rotation() {
         let mut fake = FakeCluster::new(small_spec(), 7);
         fake.spec.control_plane.load_balancer.balance = Balance::RoundRobin;
         let spec = fake.spec.control_plane.load_balancer.clone();
-        let mut rotation =
-            ApiLoadBalancer { backends: (0..3).map(|_| api_target(true)).collect(), turn: None, lag: Span::ZERO };
+        let mut rotation = ApiLoadBalancer {
+            backends: (0..3).map(|_| api_target(true)).collect(),
+            last_picked_server: None,
+            injected_delay: Span::ZERO,
+        };
         let ctx = fake.ctx();
         let pick = |rotation: &mut ApiLoadBalancer| {
             rotation.pick_target(&spec, &[], || ctx.draw(Purpose::ServerPick, Name::new("x"), 0))
@@ -138,10 +142,10 @@ mod tests {
         let turns: Vec<Option<MasterId>> = (0..6).map(|_| pick(&mut rotation)).collect();
         assert_eq!(turns[..3], turns[3..], "in turn");
         assert!((0..3).all(|master| turns[..3].contains(&Some(MasterId(master)))), "{turns:?}");
-        rotation.backends[MasterId(1)].used = false;
+        rotation.backends[MasterId(1)].in_rotation = false;
         let turns: Vec<Option<MasterId>> = (0..4).map(|_| pick(&mut rotation)).collect();
         assert!(!turns.contains(&Some(MasterId(1))) && turns[0] != turns[1], "{turns:?}");
-        (0..3).for_each(|master| rotation.backends[MasterId(master)].used = false);
+        (0..3).for_each(|master| rotation.backends[MasterId(master)].in_rotation = false);
         assert_eq!(pick(&mut rotation), None);
     }
 }

@@ -13,14 +13,14 @@ use crate::world::store::ApiError;
 
 impl Api {
     /// Returns the API server that a new connection reaches, and the time that the load balancer spent on unresponsive
-    /// targets first. `name` and `ordinal` select the random samples.
+    /// targets first. `rng_stream_name` and `attempt_number` select the random samples.
     ///
     /// # Errors
     /// Returns the error of the last attempt and the time until the failure.
     pub(super) fn route_connection(
         &mut self,
-        name: Name,
-        ordinal: u64,
+        rng_stream_name: Name,
+        attempt_number: u64,
         ctx: &Ctx<'_>,
     ) -> Result<(MasterId, Span), (ApiError, Span)> {
         let balancer = &ctx.spec.control_plane.load_balancer;
@@ -28,9 +28,10 @@ impl Api {
         // A load balancer with no targets refuses the connection immediately.
         let mut failure = (ApiError::Refused, Span::ZERO);
         while tried.len() as u64 <= u64::from(balancer.next_tries) && waited < DIAL_TIMEOUT {
-            let name = if tried.is_empty() { name } else { name.part(tried.len() as u64) };
-            let draw = || ctx.draw(Purpose::ServerPick, name, ordinal);
-            let Some(master) = self.rotation.pick_target(balancer, &tried, draw) else { break };
+            let rng_stream_name =
+                if tried.is_empty() { rng_stream_name } else { rng_stream_name.part(tried.len() as u64) };
+            let draw = || ctx.draw(Purpose::ServerPick, rng_stream_name, attempt_number);
+            let Some(master) = self.load_balancer.pick_target(balancer, &tried, draw) else { break };
             if self.accepts_connections(master, ctx) {
                 return Ok((master, waited));
             }
@@ -48,9 +49,9 @@ impl Api {
 
     /// Returns the API servers at which new connections can end up: all those in rotation, or only those that accept
     /// connections if the load balancer's retries always find one.
-    pub(super) fn possible_targets(&self, ctx: &Ctx<'_>) -> Vec<MasterId> {
+    pub(super) fn possible_connection_targets(&self, ctx: &Ctx<'_>) -> Vec<MasterId> {
         let balancer = &ctx.spec.control_plane.load_balancer;
-        let mut all = self.rotation.candidate_servers(balancer);
+        let mut all = self.load_balancer.candidate_servers(balancer);
         let open = all.iter().filter(|master| self.accepts_connections(**master, ctx)).count();
         if open > 0 && all.len() - open <= balancer.next_tries as usize {
             all.retain(|master| self.accepts_connections(*master, ctx));
@@ -59,8 +60,8 @@ impl Api {
     }
 
     /// Whether the API server is reachable and accepts connections.
-    pub(super) fn accepts_connections(&self, master: MasterId, ctx: &Ctx<'_>) -> bool {
-        let server = &self.servers[master];
+    pub(super) fn accepts_connections(&self, server_id: MasterId, ctx: &Ctx<'_>) -> bool {
+        let server = &self.servers[server_id];
         ctx.net.reaches(server.node) && server.accepts_connections()
     }
 }
@@ -75,12 +76,12 @@ mod tests {
     /// Returns the outcomes of 40 new connections while one of three control-plane nodes is powered off but still in
     /// rotation.
     fn dial_with_one_node_off(
-        next_tries: u32,
+        retry_count: u32,
         connect_timeout: Span,
     ) -> Vec<Result<(MasterId, Span), (ApiError, Span)>> {
         let mut spec = small_spec();
         let balancer = &mut spec.control_plane.load_balancer;
-        (balancer.next_tries, balancer.connect_timeout) = (next_tries, connect_timeout);
+        (balancer.next_tries, balancer.connect_timeout) = (retry_count, connect_timeout);
         let mut world = World::begin(Arc::new(spec), 1).expect("it fits");
         let silent = world.machine_of(MasterId(1));
         world.net.host_mut(silent).powered = false;

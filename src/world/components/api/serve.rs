@@ -1,6 +1,6 @@
 //! API request processing (accept, pass to etcd, respond), and the start and exit of API server processes.
 
-use super::client::{ConnectionState, REQUEST_TIMEOUT, RETRY_AFTER};
+use super::client::{ConnectionState, OVERLOAD_RETRY_AFTER, REQUEST_TIMEOUT};
 use super::faults::is_allowed_when_etcd_full;
 use super::request::PendingRequest;
 use super::server::{ApiServerState, ConcurrencyDecision, ETCD_CHECK_TIMEOUT, STARTUP_ETCD_TIMEOUT, ServerStage};
@@ -22,14 +22,14 @@ impl Api {
             return;
         }
         self.count_skipped_reconnects(client, ctx);
-        self.clients[client].sent += 1;
+        self.clients[client].requests_sent += 1;
         let one_way = self.sample_network_delay(client, ctx);
         let (departs, arrives) = self.clients[client].reserve_send_and_arrival_times(&change, ctx.now, one_way);
-        let link = self.clients[client].link;
+        let link = self.clients[client].connection;
         let (server, hung) = match link {
-            ConnectionState::To(master) => (master, false),
+            ConnectionState::Connected(master) => (master, false),
             ConnectionState::Hung(master) => (master, true),
-            ConnectionState::Broken => match self.dial(client, ctx) {
+            ConnectionState::Disconnected => match self.dial(client, ctx) {
                 Ok(master) => (master, false),
                 Err((error, wasted)) => {
                     Self::send_response(reply, Err(error), departs + wasted, ctx);
@@ -59,28 +59,28 @@ impl Api {
         let Some(pending) = self.requests.get_mut(id) else { return };
         let (client, master) = (pending.client, pending.server);
         let server = &mut self.servers[master];
-        match self.clients[client].link {
-            ConnectionState::To(to) if to == master => {}
+        match self.clients[client].connection {
+            ConnectionState::Connected(to) if to == master => {}
             // The client connected to another API server while the request was waiting for the rate limiter.
-            ConnectionState::To(to) => {
+            ConnectionState::Connected(to) => {
                 pending.server = to;
                 return ctx.at(ctx.now, Event::Api(ApiEvent::Arrives(id)));
             }
             ConnectionState::Hung(_) => return ctx.after(REQUEST_TIMEOUT, Event::Api(ApiEvent::TimesOut(id))),
-            ConnectionState::Broken => return self.fail_request(id, ApiError::Reset, ctx),
+            ConnectionState::Disconnected => return self.fail_request(id, ApiError::Reset, ctx),
         }
         if !server.is_running() {
             return self.fail_request(id, ApiError::Reset, ctx);
         }
         let renews = matches!(pending.change, Change::Lease { .. } | Change::Renew { .. });
         match server.check_concurrency(renews) {
-            ConcurrencyDecision::Free => {}
-            ConcurrencyDecision::Queue => return server.waiting.push_back(id),
-            ConcurrencyDecision::Refused => return ctx.after(RETRY_AFTER, Event::Api(ApiEvent::Arrives(id))),
+            ConcurrencyDecision::Admit => {}
+            ConcurrencyDecision::Queue => return server.queued_requests.push_back(id),
+            ConcurrencyDecision::Reject => return ctx.after(OVERLOAD_RETRY_AFTER, Event::Api(ApiEvent::Arrives(id))),
         }
-        if server.queue > Span::ZERO && !pending.queued && !renews {
+        if server.injected_write_delay > Span::ZERO && !pending.queued && !renews {
             pending.queued = true;
-            return ctx.after(server.queue, Event::Api(ApiEvent::Arrives(id)));
+            return ctx.after(server.injected_write_delay, Event::Api(ApiEvent::Arrives(id)));
         }
         server.in_flight += 1;
         pending.taken = true;
@@ -115,7 +115,7 @@ impl Api {
         let hanging = self.requests.ids_matching(|pending| pending.taken && !pending.proposed && !pending.admitting);
         for id in hanging {
             let Some(pending) = self.requests.get_mut(id) else { continue };
-            if self.servers[pending.server].is_running() && self.servers[pending.server].etcd {
+            if self.servers[pending.server].is_running() && self.servers[pending.server].etcd_available {
                 pending.proposed = true;
                 ctx.notify(Notice::Api(ApiNotice::Propose(pending.server, id)));
             }
@@ -182,13 +182,13 @@ impl Api {
         Self::send_response(reply, Err(error), ctx.now, ctx);
     }
 
-    pub(super) fn release_request_slot(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
-        let server = &mut self.servers[master];
+    pub(super) fn release_request_slot(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+        let server = &mut self.servers[server_id];
         server.in_flight = server.in_flight.saturating_sub(1);
-        if let Some(next) = server.waiting.pop_front() {
+        if let Some(next) = server.queued_requests.pop_front() {
             ctx.at(ctx.now, Event::Api(ApiEvent::Arrives(next)));
         }
-        self.exit_if_drained(master, ctx);
+        self.exit_if_drained(server_id, ctx);
     }
 
     fn send_response(reply: Reply, result: Outcome, at: Time, ctx: &mut Ctx<'_>) {
@@ -228,44 +228,44 @@ impl Api {
         server.generation += 1;
         server.starts += 1;
         server.in_flight = 0;
-        (server.leaderless, server.caches_from) = (None, Time::ZERO);
+        (server.etcd_leaderless_since, server.watch_caches_ready_at) = (None, Time::ZERO);
         let wait = ctx.spec.control_plane.api_server.listen.sample(&mut self.startup_rng(master, 0, ctx));
         let generation = self.servers[master].generation;
         ctx.after(wait, Event::Api(ApiEvent::Listens { master, generation }));
     }
 
-    fn startup_rng(&self, master: MasterId, stream_index: u64, ctx: &Ctx<'_>) -> crate::engine::Draw {
-        let server = &self.servers[master];
+    fn startup_rng(&self, server_id: MasterId, stream_index: u64, ctx: &Ctx<'_>) -> crate::engine::Draw {
+        let server = &self.servers[server_id];
         ctx.draw(Purpose::ProcessStart, server.name, u64::from(server.starts) * 2 + stream_index)
     }
 
-    pub(super) fn start_listening(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
-        self.servers[master].stage = ServerStage::Listening;
-        let server = self.servers[master].version;
-        if let Some(client) = self.live_versions().find(|other| !skew::allows_server_versions(*other, server)) {
-            ctx.note(Fact::SkewBroken { master, server, client });
+    pub(super) fn start_listening(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+        self.servers[server_id].stage = ServerStage::Listening;
+        let server = self.servers[server_id].version;
+        if let Some(client) = self.live_versions().find(|other| !skew::is_api_server_skew_allowed(*other, server)) {
+            ctx.note(Fact::SkewBroken { master: server_id, server, client });
         }
-        match self.servers[master].etcd {
-            true => self.schedule_readiness(master, ctx),
-            false => self.schedule_liveness_restart(master, ctx),
+        match self.servers[server_id].etcd_available {
+            true => self.schedule_readiness(server_id, ctx),
+            false => self.schedule_liveness_restart(server_id, ctx),
         }
-        self.check_health(master, ctx);
-        self.resume_deferred_reconnects(master, ctx);
-        ctx.notify(Notice::Api(ApiNotice::ServerChanged(master)));
+        self.check_health(server_id, ctx);
+        self.resume_deferred_reconnects(server_id, ctx);
+        ctx.notify(Notice::Api(ApiNotice::ServerChanged(server_id)));
     }
 
-    fn schedule_readiness(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
-        let wait = ctx.spec.control_plane.api_server.ready.sample(&mut self.startup_rng(master, 1, ctx));
-        let generation = self.servers[master].generation;
-        ctx.after(wait, Event::Api(ApiEvent::Readies { master, generation }));
+    fn schedule_readiness(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+        let wait = ctx.spec.control_plane.api_server.ready.sample(&mut self.startup_rng(server_id, 1, ctx));
+        let generation = self.servers[server_id].generation;
+        ctx.after(wait, Event::Api(ApiEvent::Readies { master: server_id, generation }));
     }
 
-    pub(super) fn become_ready(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
-        if self.servers[master].stage == ServerStage::Listening && self.servers[master].etcd {
-            self.servers[master].stage = ServerStage::Ready;
-            ctx.note(Fact::ServerReady { master });
-            ctx.notify(Notice::Api(ApiNotice::ServerChanged(master)));
-            self.check_health(master, ctx);
+    pub(super) fn become_ready(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+        if self.servers[server_id].stage == ServerStage::Listening && self.servers[server_id].etcd_available {
+            self.servers[server_id].stage = ServerStage::Ready;
+            ctx.note(Fact::ServerReady { master: server_id });
+            ctx.notify(Notice::Api(ApiNotice::ServerChanged(server_id)));
+            self.check_health(server_id, ctx);
         }
     }
 
@@ -273,13 +273,13 @@ impl Api {
     pub fn signal(&mut self, master: MasterId, signal: Signal, ctx: &mut Ctx<'_>) {
         let server = &mut self.servers[master];
         match (server.stage, signal) {
-            (ServerStage::Down | ServerStage::Closing, Signal::Term) => {}
+            (ServerStage::Down | ServerStage::Draining, Signal::Term) => {}
             (_, Signal::Kill) => self.exit_process(master, ctx),
             (ServerStage::Starting, Signal::Term) => self.exit_process(master, ctx),
-            (ServerStage::Listening | ServerStage::Ready | ServerStage::Leaving, Signal::Term) => {
-                server.stage = ServerStage::Leaving;
+            (ServerStage::Listening | ServerStage::Ready | ServerStage::ShutdownDelay, Signal::Term) => {
+                server.stage = ServerStage::ShutdownDelay;
                 server.generation += 1;
-                server.liveness += 1;
+                server.liveness_generation += 1;
                 let generation = server.generation;
                 ctx.note(Fact::ServerStopping { master });
                 ctx.after(ctx.spec.control_plane.api_server.grace, Event::Api(ApiEvent::Killed { master, generation }));
@@ -292,50 +292,53 @@ impl Api {
 
     /// Ends the API server process. Its connections are closed, except that remote clients hang if the host is
     /// unreachable.
-    pub(super) fn exit_process(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
-        let server = &mut self.servers[master];
-        // This also cancels any scheduled restart.
+    pub(super) fn exit_process(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+        let server = &mut self.servers[server_id];
+        // Incrementing the generation also cancels any scheduled restart of the API server.
         server.generation += 1;
-        server.liveness += 1;
+        server.liveness_generation += 1;
         if server.stage == ServerStage::Down {
             return;
         }
         server.stage = ServerStage::Down;
         server.in_flight = 0;
-        // Queued requests are retried now and find their connection closed.
-        for id in std::mem::take(&mut server.waiting) {
+        // Retry the queued requests now. They fail because their connection is closed.
+        for id in std::mem::take(&mut server.queued_requests) {
             ctx.at(ctx.now, Event::Api(ApiEvent::Arrives(id)));
         }
-        ctx.note(Fact::ServerStopped { master });
+        ctx.note(Fact::ServerStopped { master: server_id });
         let heard = ctx.net.reaches(server.node);
         for client in self.clients.ids() {
             let local = matches!(self.clients[client].route, super::Route::Local(_));
-            match self.clients[client].link {
-                ConnectionState::To(to) if to == master && (heard || local) => self.close_connection(client, ctx),
-                ConnectionState::To(to) if to == master => self.hang_connection(client, ctx),
-                ConnectionState::To(_) | ConnectionState::Hung(_) | ConnectionState::Broken => {}
+            match self.clients[client].connection {
+                ConnectionState::Connected(to) if to == server_id && (heard || local) => {
+                    self.close_connection(client, ctx)
+                }
+                ConnectionState::Connected(to) if to == server_id => self.hang_connection(client, ctx),
+                ConnectionState::Connected(_) | ConnectionState::Hung(_) | ConnectionState::Disconnected => {}
             }
         }
-        // A client that moved on after GOAWAY still waits for its earlier requests on the old connection.
-        for request in self.requests.ids_matching(|pending| heard && pending.server == master && pending.taken) {
+        // A client that switched to another API server after GOAWAY still waits for its earlier requests on the old
+        // connection.
+        for request in self.requests.ids_matching(|pending| heard && pending.server == server_id && pending.taken) {
             self.fail_request(request, ApiError::Reset, ctx);
         }
-        self.check_health(master, ctx);
-        ctx.notify(Notice::Api(ApiNotice::ServerChanged(master)));
+        self.check_health(server_id, ctx);
+        ctx.notify(Notice::Api(ApiNotice::ServerChanged(server_id)));
     }
 
     /// Tells an API server that its etcd member has started or stopped serving requests.
     pub fn etcd_serves(&mut self, master: MasterId, serves: bool, ctx: &mut Ctx<'_>) {
         let serves = serves && !ctx.net.etcd_cut;
         let server = &mut self.servers[master];
-        if server.etcd == serves {
+        if server.etcd_available == serves {
             return;
         }
-        server.etcd = serves;
-        server.liveness += 1;
-        let generation = server.liveness;
+        server.etcd_available = serves;
+        server.liveness_generation += 1;
+        let generation = server.liveness_generation;
         if serves {
-            server.etcd_missed = false;
+            server.etcd_check_failing = false;
             self.refill_watch_caches(master, ctx);
             if self.servers[master].stage == ServerStage::Listening {
                 self.schedule_readiness(master, ctx);
@@ -343,55 +346,58 @@ impl Api {
             self.update_access_of_clients(master, ctx);
         } else {
             ctx.after(ETCD_CHECK_TIMEOUT, Event::Api(ApiEvent::EtcdMissed { master, generation }));
-            ctx.after(super::client::CUT_OFF_THRESHOLD, Event::Api(ApiEvent::StallNoticed { master, generation }));
+            ctx.after(
+                super::client::API_UNREACHABLE_THRESHOLD,
+                Event::Api(ApiEvent::StallNoticed { master, generation }),
+            );
             self.schedule_liveness_restart(master, ctx);
             self.record_outage_start(master, ctx.now);
-            self.update_access_of_elected_clients(master, ctx);
+            self.update_leader_election_client_access(master, ctx);
         }
-        self.reschedule_deregistration(master, ctx);
+        self.reschedule_endpoint_removal(master, ctx);
         self.check_health(master, ctx);
     }
 
     /// Schedules the restart of an API server that has no etcd. A ready server is killed by its liveness probe, and one
     /// that is still starting exits by itself.
-    fn schedule_liveness_restart(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+    fn schedule_liveness_restart(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         let flags = &ctx.spec.control_plane.api_server;
         if !flags.liveness {
             return;
         }
-        let (server, generation) = (&self.servers[master], self.servers[master].liveness);
+        let (server, generation) = (&self.servers[server_id], self.servers[server_id].liveness_generation);
         let phase = ctx.draw(Purpose::ProbePhase, server.name, 0).span_below(super::server::LIVENESS_PERIOD);
         let at = match server.stage {
             ServerStage::Listening => ctx.now + STARTUP_ETCD_TIMEOUT,
             ServerStage::Down
             | ServerStage::Starting
             | ServerStage::Ready
-            | ServerStage::Leaving
-            | ServerStage::Closing => {
+            | ServerStage::ShutdownDelay
+            | ServerStage::Draining => {
                 ApiServerState::liveness_kill_at(Time::ZERO + phase, ctx.now, flags.liveness_failures)
             }
         };
-        ctx.at(at, Event::Api(ApiEvent::LivenessFails { master, generation }));
+        ctx.at(at, Event::Api(ApiEvent::LivenessFails { master: server_id, generation }));
     }
 
     /// Records `now` as the time at which writes began to fail for this API server's clients. Most clients notice only
     /// if the outage lasts.
-    pub(super) fn record_outage_start(&mut self, master: MasterId, now: Time) {
+    pub(super) fn record_outage_start(&mut self, server_id: MasterId, now: Time) {
         for client in self.clients.iter_mut() {
-            if client.link == ConnectionState::To(master) && client.served {
-                client.unserved_since = now;
+            if client.connection == ConnectionState::Connected(server_id) && client.can_write {
+                client.writes_failing_since = now;
             }
         }
     }
 
-    pub(super) fn on_liveness_failure(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
-        if self.servers[master].stage == ServerStage::Down {
+    pub(super) fn on_liveness_failure(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+        if self.servers[server_id].stage == ServerStage::Down {
             return;
         }
-        self.exit_process(master, ctx);
-        let server = &mut self.servers[master];
+        self.exit_process(server_id, ctx);
+        let server = &mut self.servers[server_id];
         server.restarts += 1;
         let (generation, wait) = (server.generation, server.restart_backoff() + Span::secs(1));
-        ctx.after(wait, Event::Api(ApiEvent::Starts { master, generation }));
+        ctx.after(wait, Event::Api(ApiEvent::Starts { master: server_id, generation }));
     }
 }

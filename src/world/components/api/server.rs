@@ -23,7 +23,7 @@ const RESTART_BACKOFF_MAX: Span = Span::secs(300);
 const MAX_INFLIGHT_WRITES: u32 = 200;
 /// Maximum concurrent requests of all kinds under API Priority and Fairness; further requests are queued. Source:
 /// apiserver `pkg/server/config.go`, the sum of `--max-requests-inflight` and `--max-mutating-requests-inflight`.
-const APF_SEATS: u32 = 600;
+const PRIORITY_AND_FAIRNESS_SEATS: u32 = 600;
 
 /// Lifecycle stage of an API server process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,33 +37,33 @@ pub(super) enum ServerStage {
     /// Listening, and `/readyz` succeeds.
     Ready,
     /// SIGTERM was received. `/readyz` fails, but requests are still served during the shutdown delay.
-    Leaving,
+    ShutdownDelay,
     /// The listener is closed, and requests in flight are being completed.
-    Closing,
+    Draining,
 }
 
 /// The deadlines that a terminating API server waits for before it closes its listener.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct ShutdownDeadlines {
     /// When the shutdown delay ends.
-    pub(super) delayed_until: Time,
+    pub(super) shutdown_delay_ends_at: Time,
     /// When the API server has removed its address from the `kubernetes` Service's endpoints, or gives up trying.
-    pub(super) listed_until: Time,
+    pub(super) endpoint_removed_at: Time,
 }
 
 impl ShutdownDeadlines {
     /// Returns when the API server closes its listener.
     pub(super) fn listener_closes_at(self) -> Time {
-        self.delayed_until.max(self.listed_until)
+        self.shutdown_delay_ends_at.max(self.endpoint_removed_at)
     }
 }
 
 /// Whether an API server can process a new request now, queues it or rejects it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ConcurrencyDecision {
-    Free,
+    Admit,
     Queue,
-    Refused,
+    Reject,
 }
 
 /// The state of the API server on one control-plane node.
@@ -77,35 +77,35 @@ pub(super) struct ApiServerState {
     pub(super) generation: u32,
     /// Incremented when etcd availability changes or the process stops, so that stale liveness and etcd outage events
     /// are ignored.
-    pub(super) liveness: u32,
+    pub(super) liveness_generation: u32,
     /// Whether the API server's etcd member is serving requests.
-    pub(super) etcd: bool,
+    pub(super) etcd_available: bool,
     /// Whether the API server's etcd health check is failing.
-    pub(super) etcd_missed: bool,
+    pub(super) etcd_check_failing: bool,
     /// Since when the API server's etcd member has been running without a leader.
-    pub(super) leaderless: Option<Time>,
+    pub(super) etcd_leaderless_since: Option<Time>,
     /// When the watch caches are filled and can deliver events again.
-    pub(super) caches_from: Time,
+    pub(super) watch_caches_ready_at: Time,
     /// During shutdown, the deadlines until which the API server keeps listening.
-    pub(super) leaving: ShutdownDeadlines,
+    pub(super) shutdown_deadlines: ShutdownDeadlines,
     /// During shutdown, whether a client behind the load balancer still has a watch open, which delays the exit.
-    pub(super) watched: bool,
+    pub(super) has_lingering_watches: bool,
     /// Number of requests being processed.
     pub(super) in_flight: u32,
     /// Requests queued by API Priority and Fairness, oldest first.
-    pub(super) waiting: VecDeque<RequestId>,
+    pub(super) queued_requests: VecDeque<RequestId>,
     /// Number of process starts so far. Seeds each start's random samples.
     pub(super) starts: u32,
     /// Number of restarts caused by liveness failures.
     pub(super) restarts: u32,
     /// Injected overload: how long each write waits before the API server processes it.
-    pub(super) queue: Span,
+    pub(super) injected_write_delay: Span,
     /// Injected fault: whether the load balancer's health checks currently fail regardless of the API server's state.
-    pub(super) unseen: bool,
+    pub(super) forced_unhealthy: bool,
     /// Injected flapping: how long the load balancer's health checks fail, and how long they then pass.
-    pub(super) turns: Option<(Span, Span)>,
+    pub(super) flap_durations: Option<(Span, Span)>,
     /// Incremented when a flapping fault is set or cleared, so that stale `Flaps` events are ignored.
-    pub(super) flap: u32,
+    pub(super) flap_generation: u32,
 }
 
 impl ApiServerState {
@@ -117,29 +117,28 @@ impl ApiServerState {
             version,
             stage,
             generation: 0,
-            liveness: 0,
-            etcd: false,
-            etcd_missed: true,
-            leaderless: None,
-            caches_from: Time::ZERO,
-            leaving: ShutdownDeadlines::default(),
-            watched: false,
+            liveness_generation: 0,
+            etcd_available: false,
+            etcd_check_failing: true,
+            etcd_leaderless_since: None,
+            watch_caches_ready_at: Time::ZERO,
+            shutdown_deadlines: ShutdownDeadlines::default(),
+            has_lingering_watches: false,
             in_flight: 0,
-            waiting: VecDeque::new(),
+            queued_requests: VecDeque::new(),
             starts: 0,
             restarts: 0,
-            queue: Span::ZERO,
-            unseen: false,
-            turns: None,
-            flap: 0,
+            injected_write_delay: Span::ZERO,
+            forced_unhealthy: false,
+            flap_durations: None,
+            flap_generation: 0,
         }
     }
 
-    /// Whether the API server accepts new connections.
     pub(super) fn accepts_connections(&self) -> bool {
         match self.stage {
-            ServerStage::Listening | ServerStage::Ready | ServerStage::Leaving => true,
-            ServerStage::Down | ServerStage::Starting | ServerStage::Closing => false,
+            ServerStage::Listening | ServerStage::Ready | ServerStage::ShutdownDelay => true,
+            ServerStage::Down | ServerStage::Starting | ServerStage::Draining => false,
         }
     }
 
@@ -147,24 +146,23 @@ impl ApiServerState {
     /// (`is_lease_renewal`) have their own seats. Source: KEP-1040, priority levels leader-election and node-high.
     pub(super) fn check_concurrency(&self, is_lease_renewal: bool) -> ConcurrencyDecision {
         if self.in_flight < MAX_INFLIGHT_WRITES {
-            return ConcurrencyDecision::Free;
+            return ConcurrencyDecision::Admit;
         }
         match Behaviour::of(self.version).queues_requests {
-            true if is_lease_renewal || self.in_flight < APF_SEATS => ConcurrencyDecision::Free,
+            true if is_lease_renewal || self.in_flight < PRIORITY_AND_FAIRNESS_SEATS => ConcurrencyDecision::Admit,
             true => ConcurrencyDecision::Queue,
-            false => ConcurrencyDecision::Refused,
+            false => ConcurrencyDecision::Reject,
         }
     }
 
     /// Whether this process still holds the port, so that a new API server could not bind it.
     pub(super) fn holds_port(&self) -> bool {
         match self.stage {
-            ServerStage::Starting | ServerStage::Listening | ServerStage::Ready | ServerStage::Leaving => true,
-            ServerStage::Down | ServerStage::Closing => false,
+            ServerStage::Starting | ServerStage::Listening | ServerStage::Ready | ServerStage::ShutdownDelay => true,
+            ServerStage::Down | ServerStage::Draining => false,
         }
     }
 
-    /// Whether the API server process is running.
     pub(super) fn is_running(&self) -> bool {
         self.stage != ServerStage::Down
     }
@@ -178,7 +176,7 @@ impl ApiServerState {
     }
 
     /// Returns when the liveness probe reaches `failure_threshold` consecutive failures if it fails from `now` on. The
-    /// probe runs at `phase + k * LIVENESS_PERIOD`.
+    /// probe runs at `probe_offset + k * LIVENESS_PERIOD`.
     pub(super) fn liveness_kill_at(probe_offset: Time, now: Time, failure_threshold: u32) -> Time {
         now.next_tick(probe_offset, LIVENESS_PERIOD) + LIVENESS_PERIOD * u64::from(failure_threshold.saturating_sub(1))
     }

@@ -32,10 +32,10 @@ const MIN_EXIT_DELAY: Span = Span::millis(1300);
 const CONNECTION_POLL_INTERVAL: Span = Span::millis(500);
 /// Maximum time for an API server with a working etcd to remove itself from the `kubernetes` Service.
 /// Source: rollproof, measured on 1.36.2 API servers, which all refused connections after this time.
-const MAX_DEREGISTER_TIME: Span = Span::millis(100);
+const MAX_ENDPOINT_REMOVAL_TIME: Span = Span::millis(100);
 /// How long an API server without etcd tries to remove itself from the `kubernetes` Service. Source:
 /// `kubernetesservice/controller.go`, twice the EndpointInterval of `pkg/controlplane/instance.go`.
-const DEREGISTER_TIMEOUT: Span = Span::secs(20);
+const ENDPOINT_REMOVAL_TIMEOUT: Span = Span::secs(20);
 /// Maximum time that a terminating API server waits for open watches.
 /// Source: `secure_serving.go` RunServer, the shutdown timeout.
 const WATCH_DRAIN_TIMEOUT: Span = Span::secs(60);
@@ -43,56 +43,59 @@ const WATCH_DRAIN_TIMEOUT: Span = Span::secs(60);
 impl Api {
     /// After SIGTERM, schedules the closing of the listener for when the shutdown delay has passed and the API server
     /// has left the `kubernetes` Service.
-    pub(super) fn schedule_listener_close(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+    pub(super) fn schedule_listener_close(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         let flags = &ctx.spec.control_plane.api_server;
-        let server = &mut self.servers[master];
-        server.leaving.delayed_until = ctx.now + flags.shutdown_delay.min(flags.grace);
-        server.leaving.listed_until = match (Behaviour::of(server.version).deregisters_first, server.etcd) {
-            (false, _) => ctx.now,
-            (true, true) => ctx.now + server.sample_deregister_time(ctx),
-            (true, false) => ctx.now + DEREGISTER_TIMEOUT,
-        };
-        let (ends, generation) = (server.leaving.listener_closes_at(), server.generation);
-        ctx.at(ends, Event::Api(ApiEvent::StopsListening { master, generation }));
+        let server = &mut self.servers[server_id];
+        server.shutdown_deadlines.shutdown_delay_ends_at = ctx.now + flags.shutdown_delay.min(flags.grace);
+        server.shutdown_deadlines.endpoint_removed_at =
+            match (Behaviour::of(server.version).deregisters_first, server.etcd_available) {
+                (false, _) => ctx.now,
+                (true, true) => ctx.now + server.sample_endpoint_removal_time(ctx),
+                (true, false) => ctx.now + ENDPOINT_REMOVAL_TIMEOUT,
+            };
+        let (ends, generation) = (server.shutdown_deadlines.listener_closes_at(), server.generation);
+        ctx.at(ends, Event::Api(ApiEvent::StopsListening { master: server_id, generation }));
     }
 
     /// Recomputes when a terminating API server leaves the `kubernetes` Service, after its etcd became available or
     /// unavailable.
-    pub(super) fn reschedule_deregistration(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
-        let server = &mut self.servers[master];
-        if server.stage != ServerStage::Leaving || server.leaving.listed_until <= ctx.now {
+    pub(super) fn reschedule_endpoint_removal(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+        let server = &mut self.servers[server_id];
+        if server.stage != ServerStage::ShutdownDelay || server.shutdown_deadlines.endpoint_removed_at <= ctx.now {
             return;
         }
-        server.leaving.listed_until = match server.etcd {
-            true => server.leaving.listed_until.min(ctx.now + server.sample_deregister_time(ctx)),
-            false => ctx.now + DEREGISTER_TIMEOUT,
+        server.shutdown_deadlines.endpoint_removed_at = match server.etcd_available {
+            true => {
+                server.shutdown_deadlines.endpoint_removed_at.min(ctx.now + server.sample_endpoint_removal_time(ctx))
+            }
+            false => ctx.now + ENDPOINT_REMOVAL_TIMEOUT,
         };
-        let (ends, generation) = (server.leaving.listener_closes_at(), server.generation);
-        ctx.at(ends, Event::Api(ApiEvent::StopsListening { master, generation }));
+        let (ends, generation) = (server.shutdown_deadlines.listener_closes_at(), server.generation);
+        ctx.at(ends, Event::Api(ApiEvent::StopsListening { master: server_id, generation }));
     }
 
     /// Closes a terminating API server's listener, unless the time for that has been postponed.
-    pub(super) fn close_listener(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
-        let server = &mut self.servers[master];
-        if server.stage != ServerStage::Leaving || ctx.now < server.leaving.listener_closes_at() {
+    pub(super) fn close_listener(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+        let server = &mut self.servers[server_id];
+        if server.stage != ServerStage::ShutdownDelay || ctx.now < server.shutdown_deadlines.listener_closes_at() {
             return;
         }
-        server.stage = ServerStage::Closing;
-        self.check_health(master, ctx);
-        ctx.notify(Notice::Api(ApiNotice::ServerChanged(master)));
-        self.disconnect_clients(master, ctx);
-        self.exit_if_drained(master, ctx);
+        server.stage = ServerStage::Draining;
+        self.check_health(server_id, ctx);
+        ctx.notify(Notice::Api(ApiNotice::ServerChanged(server_id)));
+        self.disconnect_clients(server_id, ctx);
+        self.exit_if_drained(server_id, ctx);
     }
 
     /// Handles the clients of an API server that has closed its listener: load-balanced clients reconnect elsewhere,
     /// and local clients lose service.
-    pub(super) fn disconnect_clients(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
-        if !Behaviour::of(self.servers[master].version).watches_hold_server {
+    pub(super) fn disconnect_clients(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+        if !Behaviour::of(self.servers[server_id].version).watches_hold_server {
             return;
         }
-        let (generation, mut watched) = (self.servers[master].generation, false);
+        let (generation, mut watched) = (self.servers[server_id].generation, false);
         for client in self.clients.ids() {
-            if self.clients[client].link != ConnectionState::To(master) {
+            if self.clients[client].connection != ConnectionState::Connected(server_id) {
                 continue;
             }
             match self.clients[client].route {
@@ -101,26 +104,27 @@ impl Api {
                     self.move_to_another_server(client, ctx);
                 }
                 Route::Local(_) => {
-                    if self.clients[client].served {
-                        self.clients[client].unserved_since = ctx.now;
+                    if self.clients[client].can_write {
+                        self.clients[client].writes_failing_since = ctx.now;
                     }
                     self.update_client_access(client, ctx);
                 }
             }
         }
-        self.servers[master].watched = watched;
-        ctx.after(WATCH_DRAIN_TIMEOUT, Event::Api(ApiEvent::Killed { master, generation }));
+        self.servers[server_id].has_lingering_watches = watched;
+        ctx.after(WATCH_DRAIN_TIMEOUT, Event::Api(ApiEvent::Killed { master: server_id, generation }));
     }
 
     /// Moves the load-balanced clients off a deregistered replica of a managed control plane before its etcd member is
     /// removed. The model runs etcd on the same instance, but a provider retires an API server without cutting it off
     /// from etcd first. This is an estimate: providers do not document the procedure.
-    pub(crate) fn retire_managed_replica(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
-        if !ctx.spec.control_plane.managed || self.rotation.backends[master].registered {
+    pub(crate) fn retire_managed_replica(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+        if !ctx.spec.control_plane.managed || self.load_balancer.backends[server_id].registered {
             return;
         }
         for client in self.clients.ids() {
-            if self.clients[client].link == ConnectionState::To(master) && self.clients[client].route == Route::Balanced
+            if self.clients[client].connection == ConnectionState::Connected(server_id)
+                && self.clients[client].route == Route::Balanced
             {
                 self.move_to_another_server(client, ctx);
             }
@@ -130,11 +134,11 @@ impl Api {
     /// Records that a leader-elected component's process has started or exited (`runs`). An exit ends its requests and
     /// watches.
     pub fn process_is(&mut self, client: ClientId, runs: bool, ctx: &mut Ctx<'_>) {
-        self.clients[client].ended = !runs;
+        self.clients[client].exited_since_connect = !runs;
         if !runs {
             self.abandon_requests_of(client, ctx);
         }
-        if let ConnectionState::To(master) = self.clients[client].link {
+        if let ConnectionState::Connected(master) = self.clients[client].connection {
             self.exit_if_drained(master, ctx);
         }
     }
@@ -154,30 +158,31 @@ impl Api {
 
     /// Closes the existing connections to an API server that was taken out of rotation, if the load balancer is
     /// configured to do so (`OnDown::Cut`).
-    pub(super) fn cut_connections_if_configured(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+    pub(super) fn cut_connections_if_configured(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         if ctx.spec.control_plane.load_balancer.on_down == OnDown::Cut {
-            self.servers[master].watched = false;
-            self.exit_if_drained(master, ctx);
-            self.cut_connections_to(master, true, ctx);
-            ctx.notify(Notice::Api(ApiNotice::BalancerCuts(master)));
+            self.servers[server_id].has_lingering_watches = false;
+            self.exit_if_drained(server_id, ctx);
+            self.cut_connections_to(server_id, true, ctx);
+            ctx.notify(Notice::Api(ApiNotice::BalancerCuts(server_id)));
         }
     }
 
     /// Lets a terminating API server exit once it has no requests in flight and, in versions that wait for watches, no
     /// open watches.
-    pub(super) fn exit_if_drained(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
-        let server = &self.servers[master];
-        if server.stage != ServerStage::Closing || server.in_flight > 0 {
+    pub(super) fn exit_if_drained(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+        let server = &self.servers[server_id];
+        if server.stage != ServerStage::Draining || server.in_flight > 0 {
             return;
         }
         if !Behaviour::of(server.version).watches_hold_server {
-            return self.exit_process(master, ctx);
+            return self.exit_process(server_id, ctx);
         }
-        let holds = |client: ClientId| self.clients[client].is_local_client_of(master) && self.has_open_watches(client);
-        if !server.watched && !self.clients.ids().any(holds) {
-            let (generation, closed) = (server.generation, server.leaving.listener_closes_at());
+        let holds =
+            |client: ClientId| self.clients[client].is_local_client_of(server_id) && self.has_open_watches(client);
+        if !server.has_lingering_watches && !self.clients.ids().any(holds) {
+            let (generation, closed) = (server.generation, server.shutdown_deadlines.listener_closes_at());
             let at = ctx.now.next_tick(closed, CONNECTION_POLL_INTERVAL).max(closed + MIN_EXIT_DELAY);
-            ctx.at(at, Event::Api(ApiEvent::Killed { master, generation }));
+            ctx.at(at, Event::Api(ApiEvent::Killed { master: server_id, generation }));
         }
     }
 
@@ -185,7 +190,7 @@ impl Api {
     /// its informers when it becomes leader.
     fn has_open_watches(&self, client: ClientId) -> bool {
         match self.clients[client].kind {
-            ClientKind::Elected(Component::ControllerManager, _) => self.followers.is_leader(client),
+            ClientKind::Elected(Component::ControllerManager, _) => self.watchers.is_leader(client),
             ClientKind::Elected(Component::Scheduler, _) => true,
             ClientKind::Kubelet(_) | ClientKind::Proxy(_) | ClientKind::Router(..) => true,
             ClientKind::Operator(_) => false,
@@ -195,14 +200,17 @@ impl Api {
 
 impl ApiServerState {
     /// Samples how long the API server takes to remove its address from the `kubernetes` Service.
-    fn sample_deregister_time(&self, ctx: &Ctx<'_>) -> Span {
-        ctx.draw(Purpose::Deregistration, self.name, u64::from(self.starts)).span_below(MAX_DEREGISTER_TIME)
+    fn sample_endpoint_removal_time(&self, ctx: &Ctx<'_>) -> Span {
+        ctx.draw(Purpose::Deregistration, self.name, u64::from(self.starts)).span_below(MAX_ENDPOINT_REMOVAL_TIME)
     }
 }
 
 impl ApiClient {
-    /// Whether this client is running on control-plane node `master` and is connected to the local API server.
-    fn is_local_client_of(&self, master: MasterId) -> bool {
-        self.running && !self.ended && self.route == Route::Local(master) && self.link == ConnectionState::To(master)
+    /// Whether this client is running on control-plane node `server_id` and is connected to the local API server.
+    fn is_local_client_of(&self, server_id: MasterId) -> bool {
+        self.running
+            && !self.exited_since_connect
+            && self.route == Route::Local(server_id)
+            && self.connection == ConnectionState::Connected(server_id)
     }
 }

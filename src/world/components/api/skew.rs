@@ -12,7 +12,7 @@ const MAX_CONTROLLER_SKEW: u16 = 1;
 const MAX_API_SERVER_SKEW: u16 = 1;
 
 /// Whether the skew policy allows a client of this kind at version `client` to use an API server at version `server`.
-pub(super) fn allows_client_version(kind: ClientKind, client: Version, server: Version) -> bool {
+pub(super) fn is_client_skew_allowed(kind: ClientKind, client: Version, server: Version) -> bool {
     let older = match kind {
         ClientKind::Kubelet(_) => Behaviour::of(client).kubelet_skew,
         ClientKind::Elected(..) => MAX_CONTROLLER_SKEW,
@@ -24,7 +24,7 @@ pub(super) fn allows_client_version(kind: ClientKind, client: Version, server: V
 }
 
 /// Whether two API servers may serve one cluster.
-pub(super) fn allows_server_versions(one: Version, other: Version) -> bool {
+pub(super) fn is_api_server_skew_allowed(one: Version, other: Version) -> bool {
     one.minor.abs_diff(other.minor) <= MAX_API_SERVER_SKEW
 }
 
@@ -34,39 +34,39 @@ mod tests {
     use crate::world::ids::{MasterId, NodeId};
     use crate::world::store::Component;
 
-    fn minor_version(minor: u16) -> Version {
+    fn kubernetes_1_x(minor: u16) -> Version {
         Version::new(1, minor, 0)
     }
 
     #[test]
-    fn a_kubelet_is_never_newer_and_at_most_two_or_from_1_25_three_minors_older() {
+    fn a_kubelet_is_never_newer_than_the_api_server_and_at_most_2_or_3_minors_older() {
         let kubelet = ClientKind::Kubelet(NodeId(0));
         assert!(
-            allows_client_version(kubelet, minor_version(14), minor_version(16))
-                && !allows_client_version(kubelet, minor_version(14), minor_version(17))
+            is_client_skew_allowed(kubelet, kubernetes_1_x(14), kubernetes_1_x(16))
+                && !is_client_skew_allowed(kubelet, kubernetes_1_x(14), kubernetes_1_x(17))
         );
         assert!(
-            allows_client_version(kubelet, minor_version(25), minor_version(28))
-                && !allows_client_version(kubelet, minor_version(25), minor_version(29))
+            is_client_skew_allowed(kubelet, kubernetes_1_x(25), kubernetes_1_x(28))
+                && !is_client_skew_allowed(kubelet, kubernetes_1_x(25), kubernetes_1_x(29))
         );
-        assert!(!allows_client_version(kubelet, minor_version(15), minor_version(14)));
+        assert!(!is_client_skew_allowed(kubelet, kubernetes_1_x(15), kubernetes_1_x(14)));
     }
 
     #[test]
-    fn a_controller_manager_is_at_most_one_minor_older() {
+    fn a_controller_manager_is_at_most_one_minor_older_than_its_api_server() {
         let manager = ClientKind::Elected(Component::ControllerManager, MasterId(0));
         assert!(
-            allows_client_version(manager, minor_version(14), minor_version(15))
-                && !allows_client_version(manager, minor_version(14), minor_version(16))
-                && !allows_client_version(manager, minor_version(15), minor_version(14))
+            is_client_skew_allowed(manager, kubernetes_1_x(14), kubernetes_1_x(15))
+                && !is_client_skew_allowed(manager, kubernetes_1_x(14), kubernetes_1_x(16))
+                && !is_client_skew_allowed(manager, kubernetes_1_x(15), kubernetes_1_x(14))
         );
     }
 
     #[test]
     fn api_servers_are_at_most_one_minor_apart() {
         assert!(
-            allows_server_versions(minor_version(14), minor_version(15))
-                && !allows_server_versions(minor_version(14), minor_version(16))
+            is_api_server_skew_allowed(kubernetes_1_x(14), kubernetes_1_x(15))
+                && !is_api_server_skew_allowed(kubernetes_1_x(14), kubernetes_1_x(16))
         );
     }
 }

@@ -47,7 +47,7 @@ impl Api {
         if !server.is_running() {
             return Err(ApiError::Reset);
         }
-        if server.check_concurrency(false) == ConcurrencyDecision::Refused {
+        if server.check_concurrency(false) == ConcurrencyDecision::Reject {
             return Err(ApiError::TooManyRequests);
         }
         if self.etcd_full {

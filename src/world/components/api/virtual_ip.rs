@@ -15,39 +15,40 @@ impl Api {
     pub(super) fn assign_virtual_ip(&mut self, ctx: &Ctx<'_>) {
         if let Balance::Held { .. } = ctx.spec.control_plane.load_balancer.balance {
             let mut draw = ctx.draw(Purpose::ServerPick, Name::new("api-address"), 0);
-            self.rotation.turn = Some(MasterId::from_index(draw.below(self.servers.len() as u64) as usize));
+            self.load_balancer.last_picked_server =
+                Some(MasterId::from_index(draw.below(self.servers.len() as u64) as usize));
         }
     }
 
     /// Makes a control-plane node that is shutting down cleanly give up the API's virtual IP address.
     pub fn resigns(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
         if let Balance::Held { .. } = ctx.spec.control_plane.load_balancer.balance {
-            self.rotation.backends[master].resigned = true;
+            self.load_balancer.backends[master].released_virtual_ip = true;
             self.check_health(master, ctx);
         }
     }
 
     /// Returns when a change in a target's health check result, occurring now, begins to affect new connections.
-    pub(super) fn health_change_effective_at(&self, master: MasterId, reachable: bool, ctx: &Ctx<'_>) -> Time {
-        let (balancer, backend) = (&ctx.spec.control_plane.load_balancer, self.rotation.backends[master]);
-        let name = Name::new("api-balancer").part(master.index() as u64);
-        let mut draw = ctx.draw(Purpose::Balancer, name, u64::from(backend.generation));
+    pub(super) fn health_change_effective_at(&self, server_id: MasterId, reachable: bool, ctx: &Ctx<'_>) -> Time {
+        let (balancer, backend) = (&ctx.spec.control_plane.load_balancer, self.load_balancer.backends[server_id]);
+        let name = Name::new("api-balancer").part(server_id.index() as u64);
+        let mut draw = ctx.draw(Purpose::Balancer, name, u64::from(backend.health_generation));
         let at = match balancer.balance {
-            Balance::Held { .. } if backend.resigned => ctx.now + balancer.deregistration.sample(&mut draw),
+            Balance::Held { .. } if backend.released_virtual_ip => ctx.now + balancer.deregistration.sample(&mut draw),
             Balance::Held { .. } if !reachable => ctx.now + balancer.lease.sample(&mut draw),
             Balance::Held { .. } | Balance::Random | Balance::RoundRobin => {
-                self.rotation.health_threshold_reached_at(master, balancer, ctx.now, !reachable)
+                self.load_balancer.health_threshold_reached_at(server_id, balancer, ctx.now, !reachable)
                     + balancer.propagation.sample(&mut draw)
             }
         };
-        at + self.rotation.lag
+        at + self.load_balancer.injected_delay
     }
 
     /// Moves the virtual IP address if another node should now hold it, and handles the previous holder as a target
     /// taken out of rotation. The address stays if no other node is healthy.
     pub(super) fn fail_over_virtual_ip(&mut self, prefer_first: bool, ctx: &mut Ctx<'_>) {
-        let (before, now) = (self.rotation.turn, self.rotation.virtual_ip_holder(prefer_first));
-        self.rotation.turn = now;
+        let (before, now) = (self.load_balancer.last_picked_server, self.load_balancer.virtual_ip_holder(prefer_first));
+        self.load_balancer.last_picked_server = now;
         if let Some(last) = before.filter(|_| before != now) {
             self.cut_connections_if_configured(last, ctx);
         }
@@ -74,13 +75,13 @@ mod tests {
     #[test]
     fn the_virtual_ip_fails_over_to_the_next_control_plane_node() {
         let mut api = world_with_virtual_ip(false).api;
-        let holder = api.rotation.virtual_ip_holder(false).expect("somebody has it");
-        api.rotation.backends[holder].used = false;
-        let next = api.rotation.virtual_ip_holder(false).expect("another has it");
+        let holder = api.load_balancer.virtual_ip_holder(false).expect("somebody has it");
+        api.load_balancer.backends[holder].in_rotation = false;
+        let next = api.load_balancer.virtual_ip_holder(false).expect("another has it");
         assert_ne!(next, holder);
-        (api.rotation.turn, api.rotation.backends[holder].used) = (Some(next), true);
-        assert_eq!(api.rotation.virtual_ip_holder(false), Some(next), "it keeps it");
-        assert_eq!(api.rotation.virtual_ip_holder(true), Some(MasterId(0)), "the first takes it back");
+        (api.load_balancer.last_picked_server, api.load_balancer.backends[holder].in_rotation) = (Some(next), true);
+        assert_eq!(api.load_balancer.virtual_ip_holder(false), Some(next), "it keeps it");
+        assert_eq!(api.load_balancer.virtual_ip_holder(true), Some(MasterId(0)), "the first takes it back");
     }
 
     #[test]
@@ -90,7 +91,7 @@ mod tests {
         world.net.host_mut(first).powered = false;
         let now = world.now();
         let mut api = world.api.clone();
-        api.rotation.backends[MasterId(0)].passes = false;
+        api.load_balancer.backends[MasterId(0)].passes_health_check = false;
         assert_eq!(api.health_change_effective_at(MasterId(0), false, &world.ctx()), now + Span::secs(50));
     }
 }

@@ -15,7 +15,7 @@ use crate::world::purpose::Purpose;
 
 /// Number of election timeouts without a leader after which etcd cancels watches.
 /// Source: `interceptor.go` maxNoLeaderCnt.
-const MAX_LEADERLESS_TIMEOUTS: u64 = 3;
+const MAX_LEADERLESS_ELECTION_TIMEOUTS: u64 = 3;
 /// Interval between a watch cache's attempts to relist from etcd. Source: `cacher.go` NewCacherFromConfig.
 const RELIST_INTERVAL: Span = Span::secs(1);
 /// `Retry-After` value with which an API server rejects watches while its cache is initializing. Source: KEP-4568.
@@ -24,28 +24,28 @@ const WATCH_RETRY_AFTER: Span = Span::secs(1);
 impl Api {
     /// Records that this API server's etcd member is running but has no leader.
     pub fn etcd_has_no_leader(&mut self, master: MasterId, now: Time) {
-        self.servers[master].leaderless.get_or_insert(now);
+        self.servers[master].etcd_leaderless_since.get_or_insert(now);
     }
 
     /// Called when etcd serves again. If etcd was leaderless long enough to cancel watches, the watch caches are
     /// refilled at their next relist attempt.
-    pub(super) fn refill_watch_caches(&mut self, master: MasterId, ctx: &Ctx<'_>) {
-        let server = &mut self.servers[master];
-        let Some(since) = server.leaderless.take() else { return };
-        if ctx.now.since(since) >= ctx.spec.control_plane.etcd.election * MAX_LEADERLESS_TIMEOUTS {
-            let mut draw = ctx.draw(Purpose::CacheSync, server.name, u64::from(server.liveness));
-            server.caches_from = ctx.now + draw.span_below(RELIST_INTERVAL);
+    pub(super) fn refill_watch_caches(&mut self, server_id: MasterId, ctx: &Ctx<'_>) {
+        let server = &mut self.servers[server_id];
+        let Some(since) = server.etcd_leaderless_since.take() else { return };
+        if ctx.now.since(since) >= ctx.spec.control_plane.etcd.election * MAX_LEADERLESS_ELECTION_TIMEOUTS {
+            let mut draw = ctx.draw(Purpose::CacheSync, server.name, u64::from(server.liveness_generation));
+            server.watch_caches_ready_at = ctx.now + draw.span_below(RELIST_INTERVAL);
         }
     }
 
     /// Returns the earliest time at which the client's watch on this API server can deliver events.
-    pub(super) fn watch_ready_at(&self, client: ClientId, master: MasterId, ctx: &Ctx<'_>) -> Time {
-        let (server, who) = (&self.servers[master], &self.clients[client]);
-        if server.caches_from <= ctx.now {
+    pub(super) fn watch_ready_at(&self, client: ClientId, server_id: MasterId, ctx: &Ctx<'_>) -> Time {
+        let (server, who) = (&self.servers[server_id], &self.clients[client]);
+        if server.watch_caches_ready_at <= ctx.now {
             return ctx.now;
         }
         let refused = Behaviour::of(server.version).refuses_until_cached;
-        let mut draw = ctx.draw(Purpose::CacheSync, who.name, u64::from(server.liveness));
-        server.caches_from + if refused { draw.span_below(WATCH_RETRY_AFTER) } else { Span::ZERO }
+        let mut draw = ctx.draw(Purpose::CacheSync, who.name, u64::from(server.liveness_generation));
+        server.watch_caches_ready_at + if refused { draw.span_below(WATCH_RETRY_AFTER) } else { Span::ZERO }
     }
 }

@@ -3,7 +3,7 @@
 //! The service controller registers and deregisters targets, and health checks take targets in and out of service.
 //! Neither needs an event while nothing changes.
 
-mod announced;
+mod l2_announcements;
 mod nodes;
 mod target_group;
 #[cfg(test)]
@@ -11,7 +11,7 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use announced::AnnouncedAddresses;
+use l2_announcements::L2AnnouncementState;
 use nodes::{NodeTargets, TargetChange};
 use target_group::{Backend, TargetGroup};
 
@@ -38,8 +38,8 @@ const HEALTH_POLL_INTERVAL: Span = Span::secs(15);
 pub enum BalancerEvent {
     /// The service controller reconciles the targets with the nodes.
     SyncsNodes,
-    /// A target's registration, deregistration or change of health takes effect. For an announced address, an election
-    /// takes effect.
+    /// A target's registration, deregistration or change of health takes effect. For a Service with a layer 2 address,
+    /// the election of its announcing node takes effect.
     Settles {
         /// The workload behind the load balancer.
         app: AppId,
@@ -57,8 +57,8 @@ pub enum BalancerEvent {
         /// The target's transition count. The event is ignored if another transition has begun since.
         generation: u32,
     },
-    /// The load balancer controller polls the health of a target whose pod waits at a readiness gate. For an announced
-    /// address, the pod network of the node with id `target` has started to work.
+    /// The load balancer controller polls the health of a target whose pod waits at a readiness gate. For a Service
+    /// with a layer 2 address, the event instead means that the pod network of node `target` has started to work.
     AsksHealth {
         /// The workload behind the load balancer.
         app: AppId,
@@ -74,7 +74,7 @@ struct Balancer {
     /// The index of each pod that has ever been a target.
     pod_indices: BTreeMap<PodId, u32>,
     /// The pods that the controller wants as targets.
-    wanted_pods: BTreeSet<PodId>,
+    desired_pods: BTreeSet<PodId>,
 }
 
 /// All external load balancers.
@@ -82,13 +82,13 @@ struct Balancer {
 pub struct Balancers {
     apps: IdVec<AppId, Option<CopyOnWrite<Balancer>>>,
     /// The workloads that have a load balancer, sorted.
-    balanced: CopyOnWrite<Vec<AppId>>,
+    apps_with_balancer: CopyOnWrite<Vec<AppId>>,
     nodes: NodeTargets,
-    /// The Services that have an announced address in place of a load balancer.
-    announced: CopyOnWrite<AnnouncedAddresses>,
+    /// The Services whose address a node announces on the local network (layer 2), in place of a load balancer.
+    announced_addresses: CopyOnWrite<L2AnnouncementState>,
     is_sync_scheduled: bool,
     /// The version-specific behaviour and the API client of the leading controller manager, if there is one.
-    controller: Option<(Behaviour, ClientId)>,
+    service_controller: Option<(Behaviour, ClientId)>,
     /// The time of one periodic node sync. All others are a multiple of the sync period before or after it.
     sync_phase: Time,
     /// Number of node syncs that node changes have triggered. Seeds each sync's random delay.
@@ -100,16 +100,16 @@ impl Balancers {
     pub fn new(ctx: &Ctx<'_>) -> Balancers {
         let empty = |spec: &ServiceBalancerSpec| {
             let group = TargetGroup::new(spec.fail_open);
-            CopyOnWrite::from(Balancer { group, pod_indices: BTreeMap::new(), wanted_pods: BTreeSet::new() })
+            CopyOnWrite::from(Balancer { group, pod_indices: BTreeMap::new(), desired_pods: BTreeSet::new() })
         };
         let apps = &ctx.spec.apps;
         let phase = ctx.draw(Purpose::Phase, Name::new("service-controller"), 0).span_below(NODE_SYNC_PERIOD);
-        let announced = AnnouncedAddresses::new(ctx);
-        let balancer = |app: AppId| apps[app].balancer.as_ref().filter(|_| !announced.contains(app));
+        let announced = L2AnnouncementState::new(ctx);
+        let balancer = |app: AppId| apps[app].balancer.as_ref().filter(|_| !announced.has_address_for(app));
         Balancers {
             apps: apps.ids().map(|app| balancer(app).map(empty)).collect(),
-            balanced: CopyOnWrite::from(Vec::from_iter(apps.ids().filter(|app| balancer(*app).is_some()))),
-            announced: announced.into(),
+            apps_with_balancer: CopyOnWrite::from(Vec::from_iter(apps.ids().filter(|app| balancer(*app).is_some()))),
+            announced_addresses: announced.into(),
             sync_phase: Time::ZERO + phase,
             ..Balancers::default()
         }
@@ -118,14 +118,14 @@ impl Balancers {
     /// Adds an instance that may register as a node.
     pub fn add(&mut self, node: NodeId, name: Name, pool: Option<PoolId>) {
         self.nodes.add(node, name, pool);
-        if let Some(announced) = self.announced_addresses_mut() {
+        if let Some(announced) = self.l2_announcements_mut() {
             announced.add_node(node, name, pool);
         }
     }
 
     /// The targets that receive new connections.
     pub fn used(&self, app: AppId) -> Vec<Target> {
-        let announced = || self.announced.announcing_target(app).into_iter().collect();
+        let announced = || self.announced_addresses.traffic_target_of(app).into_iter().collect();
         self.apps[app].as_ref().map_or_else(announced, |balancer| balancer.group.active_targets())
     }
 
@@ -136,12 +136,12 @@ impl Balancers {
             return group.publish_active_targets(targets);
         }
         let removed = 0..std::mem::replace(targets, self.used(app)).len();
-        TargetListChange { removed, added: targets.len() }
+        TargetListChange { removed, added_count: targets.len() }
     }
 
-    /// The announced addresses, unless there are none.
-    fn announced_addresses_mut(&mut self) -> Option<&mut AnnouncedAddresses> {
-        (!self.announced.is_empty()).then(|| &mut *self.announced)
+    /// Returns the state of layer 2 Service addresses, or `None` if no Service has one.
+    fn l2_announcements_mut(&mut self) -> Option<&mut L2AnnouncementState> {
+        (!self.announced_addresses.is_empty()).then(|| &mut *self.announced_addresses)
     }
 
     /// Sets the initial steady state: every wanted target is registered, and is in service if its health check passes.
@@ -149,18 +149,19 @@ impl Balancers {
     /// Source: kubernetes `pkg/proxy/healthcheck/service_health.go`, which answers 503 there.
     pub fn begin(&mut self, version: Version, client: ClientId, ctx: &mut Ctx<'_>) {
         let behaviour = Behaviour::of(version);
-        self.controller = Some((behaviour, client));
-        if let Some(announced) = self.announced_addresses_mut() {
+        self.service_controller = Some((behaviour, client));
+        if let Some(announced) = self.l2_announcements_mut() {
             announced.elect_initial_holders(ctx);
         }
         let nodes = self.nodes.sync(&behaviour, ctx);
-        for &app in self.balanced.iter() {
+        for &app in self.apps_with_balancer.iter() {
             let (Some(spec), Some(balancer)) = (&ctx.spec.apps[app].balancer, &mut self.apps[app]) else { continue };
             let wanted = if spec.to_pods { balancer.sync_pods(app, spec, ctx) } else { nodes.clone() };
             for change in wanted {
                 let mut backend = new_backend(&change, app, spec, ctx);
                 let passes = passes_health_check(change.target, app, spec, ctx);
-                (backend.is_wanted, backend.passes, backend.next_in_service) = (true, passes, passes);
+                (backend.should_register, backend.passes_health_check, backend.will_be_in_service) =
+                    (true, passes, passes);
                 balancer.group.backends.push(backend);
                 balancer.group.set_registered(change.index, true);
                 balancer.group.set_in_service(change.index, passes);
@@ -171,15 +172,15 @@ impl Balancers {
 
     /// Records which controller manager leads, and therefore runs the service controller.
     pub fn controller_is(&mut self, leader: Option<(Version, ClientId)>, ctx: &mut Ctx<'_>) {
-        self.controller = leader.map(|(version, client)| (Behaviour::of(version), client));
+        self.service_controller = leader.map(|(version, client)| (Behaviour::of(version), client));
         self.nodes.force_full_sync();
         self.nodes_changed(ctx);
     }
 
     /// Schedules a node sync after a change to a Node object.
     pub fn nodes_changed(&mut self, ctx: &mut Ctx<'_>) {
-        let Some((behaviour, _)) = self.controller else { return };
-        if self.is_sync_scheduled || self.balanced.is_empty() {
+        let Some((behaviour, _)) = self.service_controller else { return };
+        if self.is_sync_scheduled || self.apps_with_balancer.is_empty() {
             return;
         }
         self.is_sync_scheduled = true;
@@ -196,17 +197,17 @@ impl Balancers {
 
     /// Reconciles pod targets immediately, because their controller watches EndpointSlices.
     pub fn endpoints_changed(&mut self, app: AppId, ctx: &mut Ctx<'_>) {
-        if self.announced.contains(app) {
-            self.announced.endpoints_changed(app, ctx);
-        } else if self.controller.is_some() {
+        if self.announced_addresses.has_address_for(app) {
+            self.announced_addresses.on_endpoints_changed(app, ctx);
+        } else if self.service_controller.is_some() {
             self.sync_targets(app, &[], ctx);
         }
     }
 
-    /// Moves announced addresses to or from a node, if a change to it or to its Node object calls for that.
-    pub(crate) fn recheck_announced_addresses(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        if let Some(announced) = self.announced_addresses_mut() {
-            announced.node_changed(node, ctx);
+    /// Moves layer 2 Service addresses to or from `node` if a change to its host or its Node object requires it.
+    pub(crate) fn recheck_l2_announcements(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+        if let Some(announced) = self.l2_announcements_mut() {
+            announced.on_node_changed(node, ctx);
         }
     }
 
@@ -215,17 +216,17 @@ impl Balancers {
         match event {
             BalancerEvent::SyncsNodes => {
                 self.is_sync_scheduled = false;
-                let Some((behaviour, _)) = self.controller else { return };
+                let Some((behaviour, _)) = self.service_controller else { return };
                 let nodes = self.nodes.sync(&behaviour, ctx);
-                for app in self.balanced.clone().iter() {
+                for app in self.apps_with_balancer.clone().iter() {
                     self.sync_targets(*app, &nodes, ctx);
                 }
             }
-            BalancerEvent::Settles { app, .. } if self.announced.contains(app) => {
-                self.announced.elect_address_holder(app, ctx)
+            BalancerEvent::Settles { app, .. } if self.announced_addresses.has_address_for(app) => {
+                self.announced_addresses.elect_address_holder(app, ctx)
             }
-            BalancerEvent::AsksHealth { app, target } if self.announced.contains(app) => {
-                self.announced.schedule_election_if_needed(app, Some(NodeId(target)), ctx)
+            BalancerEvent::AsksHealth { app, target } if self.announced_addresses.has_address_for(app) => {
+                self.announced_addresses.schedule_election_if_needed(app, Some(NodeId(target)), ctx)
             }
             BalancerEvent::Settles { app, target, generation } => {
                 self.complete_registration(app, target, ctx);
@@ -238,12 +239,12 @@ impl Balancers {
                     ctx.notify(Notice::Severed(app, backend.target));
                 }
             }
-            BalancerEvent::AsksHealth { app, target } => self.poll_health(app, target, ctx),
+            BalancerEvent::AsksHealth { app, target } => self.poll_readiness_gate(app, target, ctx),
         }
     }
 
-    fn backend(&self, app: AppId, index: u32) -> Option<&Backend> {
-        self.apps[app].as_ref()?.group.backends.get(index as usize)
+    fn backend(&self, app: AppId, target_index: u32) -> Option<&Backend> {
+        self.apps[app].as_ref()?.group.backends.get(target_index as usize)
     }
 
     fn target_group_mut(&mut self, app: AppId) -> Option<&mut TargetGroup> {
@@ -252,13 +253,13 @@ impl Balancers {
 
     /// Marks a load balancer target as registered once its registration delay has passed, even if a health check change
     /// has made the scheduled event stale.
-    fn complete_registration(&mut self, app: AppId, index: u32, ctx: &mut Ctx<'_>) {
+    fn complete_registration(&mut self, app: AppId, target_index: u32, ctx: &mut Ctx<'_>) {
         let is_due =
-            |backend: &Backend| backend.is_wanted && !backend.is_registered() && backend.registered_at <= ctx.now;
-        if self.backend(app, index).is_some_and(is_due)
+            |backend: &Backend| backend.should_register && !backend.is_registered() && backend.registered_at <= ctx.now;
+        if self.backend(app, target_index).is_some_and(is_due)
             && let Some(group) = self.target_group_mut(app)
         {
-            group.set_registered(index, true);
+            group.set_registered(target_index, true);
             if group.is_failing_open() {
                 ctx.notify(Notice::TargetsChanged(app));
             }
@@ -266,17 +267,17 @@ impl Balancers {
     }
 
     /// Takes a target in or out of service, and closes its connections if the load balancer does so.
-    fn apply_in_service_change(&mut self, app: AppId, index: u32, ctx: &mut Ctx<'_>) {
+    fn apply_in_service_change(&mut self, app: AppId, target_index: u32, ctx: &mut Ctx<'_>) {
         let (Some(spec), Some(group)) = (&ctx.spec.apps[app].balancer, self.target_group_mut(app)) else { return };
-        let backend = group.backends[index as usize].clone();
-        group.set_in_service(index, backend.next_in_service);
-        if backend.is_in_service() != backend.next_in_service {
+        let backend = group.backends[target_index as usize].clone();
+        group.set_in_service(target_index, backend.will_be_in_service);
+        if backend.is_in_service() != backend.will_be_in_service {
             ctx.notify(Notice::TargetsChanged(app));
         }
-        let has_failed = backend.is_in_service() && !backend.next_in_service;
-        match (backend.is_wanted, spec.draining) {
+        let has_failed = backend.is_in_service() && !backend.will_be_in_service;
+        match (backend.should_register, spec.draining) {
             (false, Some(timeout)) => {
-                let event = BalancerEvent::Severs { app, target: index, generation: backend.generation };
+                let event = BalancerEvent::Severs { app, target: target_index, generation: backend.generation };
                 ctx.after(timeout, Event::Balancer(event));
             }
             (true, _) if has_failed && spec.on_down == OnDown::Cut => ctx.notify(Notice::Severed(app, backend.target)),
@@ -286,17 +287,17 @@ impl Balancers {
 
     /// Opens a pod's readiness gate once the pod is a healthy target.
     /// Source: aws-load-balancer-controller `docs/deploy/pod_readiness_gate.md`.
-    fn poll_health(&self, app: AppId, index: u32, ctx: &mut Ctx<'_>) {
-        let Some(backend) = self.backend(app, index) else { return };
+    fn poll_readiness_gate(&self, app: AppId, target_index: u32, ctx: &mut Ctx<'_>) {
+        let Some(backend) = self.backend(app, target_index) else { return };
         let Target::Pod(pod) = backend.target else { return };
         let object = ctx.store.pods().now(pod);
         if object.gone || object.deleting.is_some() || object.phase != Phase::Gated {
             return;
         }
-        if let Some((_, client)) = self.controller.filter(|_| backend.is_in_service()) {
+        if let Some((_, client)) = self.service_controller.filter(|_| backend.is_in_service()) {
             ctx.write(client, Change::PodStatus { pod, phase: Phase::Running, ready: true }, Reply::Never);
         }
-        ctx.after(HEALTH_POLL_INTERVAL, Event::Balancer(BalancerEvent::AsksHealth { app, target: index }));
+        ctx.after(HEALTH_POLL_INTERVAL, Event::Balancer(BalancerEvent::AsksHealth { app, target: target_index }));
     }
 
     /// Reconciles the workload's pod targets, or applies `node_changes` if its targets are nodes.
@@ -307,7 +308,7 @@ impl Balancers {
             if change.index as usize == balancer.group.backends.len() {
                 balancer.group.backends.push(new_backend(change, app, spec, ctx));
             }
-            register_or_deregister(&mut balancer.group, app, change.index, change.is_wanted, ctx);
+            register_or_deregister(&mut balancer.group, app, change.index, change.should_register, ctx);
         }
     }
 
@@ -315,7 +316,7 @@ impl Balancers {
     pub fn deregister(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let Some(index) = self.nodes.deregister(node) else { return };
         let apps = &ctx.spec.apps;
-        for &app in self.balanced.iter().filter(|app| has_node_targets(&apps[**app])) {
+        for &app in self.apps_with_balancer.iter().filter(|app| has_node_targets(&apps[**app])) {
             if let Some(balancer) = &mut self.apps[app] {
                 register_or_deregister(&mut balancer.group, app, index, false, ctx);
             }
@@ -324,10 +325,10 @@ impl Balancers {
 
     /// Re-evaluates a node's health checks on all load balancers after its rules, power or network link changed.
     pub fn node_changed(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        self.recheck_announced_addresses(node, ctx);
+        self.recheck_l2_announcements(node, ctx);
         let Some(index) = self.nodes.target_index(node) else { return };
         let apps = &ctx.spec.apps;
-        for &app in self.balanced.clone().iter().filter(|app| has_node_targets(&apps[**app])) {
+        for &app in self.apps_with_balancer.clone().iter().filter(|app| has_node_targets(&apps[**app])) {
             self.check_health(app, index, ctx);
         }
     }
@@ -338,7 +339,7 @@ impl Balancers {
         if from == Revision(0) {
             return self.node_changed(node, ctx);
         }
-        let Some(index) = self.nodes.target_index(node).filter(|_| !self.balanced.is_empty()) else { return };
+        let Some(index) = self.nodes.target_index(node).filter(|_| !self.apps_with_balancer.is_empty()) else { return };
         let touched = ctx.store.endpoints_touched(from, to).map(|pod| ctx.store.pods().app(pod));
         let mut apps: Vec<AppId> =
             touched.filter(|app| self.apps[*app].is_some() && has_node_targets(&ctx.spec.apps[*app])).collect();
@@ -360,8 +361,8 @@ impl Balancers {
 
     /// Re-evaluates a pod's health check after its serving state changed.
     pub fn pod_changed(&mut self, pod: PodId, app: AppId, ctx: &mut Ctx<'_>) {
-        if let Some(announced) = self.announced_addresses_mut() {
-            announced.pod_changed(pod, app, ctx);
+        if let Some(announced) = self.l2_announcements_mut() {
+            announced.on_pod_changed(pod, app, ctx);
         }
         if let Some(&index) = self.apps[app].as_ref().and_then(|balancer| balancer.pod_indices.get(&pod)) {
             self.check_health(app, index, ctx);
@@ -369,30 +370,35 @@ impl Balancers {
     }
 
     /// Schedules a transition if the result of the target's health check has changed.
-    fn check_health(&mut self, app: AppId, index: u32, ctx: &mut Ctx<'_>) {
+    fn check_health(&mut self, app: AppId, target_index: u32, ctx: &mut Ctx<'_>) {
         let Some(spec) = &ctx.spec.apps[app].balancer else { return };
         let has_changed = |backend: &Backend| {
-            backend.is_wanted && backend.passes != passes_health_check(backend.target, app, spec, ctx)
+            backend.should_register
+                && backend.passes_health_check != passes_health_check(backend.target, app, spec, ctx)
         };
-        if !self.backend(app, index).is_some_and(has_changed) {
+        if !self.backend(app, target_index).is_some_and(has_changed) {
             return;
         }
         let Some(group) = self.target_group_mut(app) else { return };
-        let backend = &mut group.backends[index as usize];
-        let passes = !backend.passes;
-        (backend.passes, backend.next_in_service) = (passes, passes);
+        let backend = &mut group.backends[target_index as usize];
+        let passes = !backend.passes_health_check;
+        (backend.passes_health_check, backend.will_be_in_service) = (passes, passes);
         backend.generation += 1;
         if backend.is_in_service() == passes {
             return;
         }
         let threshold = if passes { spec.healthy } else { spec.unhealthy };
-        let mut at = ctx.now.next_tick(backend.phase, spec.interval) + spec.interval * u64::from(threshold.max(1) - 1);
+        let mut at = ctx.now.next_tick(backend.health_check_offset, spec.interval)
+            + spec.interval * u64::from(threshold.max(1) - 1);
         if !passes && health_check_times_out(backend.target, ctx) {
             at += spec.timeout;
         }
         at += spec.propagation.sample(&mut ctx.draw(Purpose::Balancer, backend.name, u64::from(backend.generation)));
         let at = if passes { at.max(backend.registered_at) } else { at };
-        ctx.at(at, Event::Balancer(BalancerEvent::Settles { app, target: index, generation: backend.generation }));
+        ctx.at(
+            at,
+            Event::Balancer(BalancerEvent::Settles { app, target: target_index, generation: backend.generation }),
+        );
     }
 }
 
@@ -400,19 +406,19 @@ impl Balancer {
     /// Updates the set of wanted pods. Returns the resulting changes, sorted by index.
     fn sync_pods(&mut self, app: AppId, spec: &ServiceBalancerSpec, ctx: &Ctx<'_>) -> Vec<TargetChange> {
         let pods = ctx.store.pods();
-        // A pod with a readiness gate must be a target first, and becomes a ready endpoint shortly after.
+        // A pod with a readiness gate must be registered as a target before it can become a ready endpoint.
         let is_gated =
             |pod: &PodObject| spec.readiness_gate && pod.deleting.is_none() && (pod.ready || pod.phase == Phase::Gated);
         let is_wanted = |pod: &PodId| pods.endpoint(*pod) == Endpoint::Ready || is_gated(&pods.now(*pod));
         let wanted: BTreeSet<PodId> = ctx.store.pods_of(app).iter().copied().filter(is_wanted).collect();
         let mut changes = Vec::new();
-        for &pod in wanted.symmetric_difference(&self.wanted_pods) {
+        for &pod in wanted.symmetric_difference(&self.desired_pods) {
             let next_index = self.pod_indices.len() as u32;
             let index = *self.pod_indices.entry(pod).or_insert(next_index);
             let (target, name) = (Target::Pod(pod), pods.name(pod));
-            changes.push(TargetChange { index, target, name, is_wanted: wanted.contains(&pod) });
+            changes.push(TargetChange { index, target, name, should_register: wanted.contains(&pod) });
         }
-        self.wanted_pods = wanted;
+        self.desired_pods = wanted;
         changes.sort_unstable_by_key(|change| change.index);
         changes
     }
@@ -432,9 +438,9 @@ fn register_or_deregister(group: &mut TargetGroup, app: AppId, index: u32, regis
     let Some(spec) = &ctx.spec.apps[app].balancer else { return };
     group.set_registered(index, false);
     let backend = &mut group.backends[index as usize];
-    backend.is_wanted = register;
-    backend.passes = passes_health_check(backend.target, app, spec, ctx);
-    backend.next_in_service = register && backend.passes;
+    backend.should_register = register;
+    backend.passes_health_check = passes_health_check(backend.target, app, spec, ctx);
+    backend.will_be_in_service = register && backend.passes_health_check;
     backend.generation += 1;
     let delay = if register { &spec.registration } else { &spec.deregistration };
     let delay = delay.sample(&mut ctx.draw(Purpose::Balancer, backend.name, u64::from(backend.generation)));

@@ -16,7 +16,7 @@ pub(super) struct TargetChange {
     pub(super) target: Target,
     /// The stable name of the node or pod.
     pub(super) name: Name,
-    pub(super) is_wanted: bool,
+    pub(super) should_register: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -25,30 +25,30 @@ struct NodeTarget {
     pool: Option<PoolId>,
     /// The node's index in every target group, assigned when the service controller first selects it as a target.
     index: Option<u32>,
-    is_wanted: bool,
+    should_register: bool,
     /// Whether an operator has deregistered the node. No sync registers it again.
     is_deregistered: bool,
-    /// How many entries of `NodeTargets::removals` the node's health checks already reflect.
-    removals_seen: usize,
+    /// How many entries of `NodeTargets::pod_removals` the node's health checks already reflect.
+    pod_removals_seen: usize,
 }
 
 /// The service controller's view of the nodes.
 #[derive(Clone, Debug, Default)]
 pub(super) struct NodeTargets {
     nodes: IdVec<NodeId, NodeTarget>,
-    /// The number of nodes that have an index.
-    indexed: u32,
+    /// Number of nodes that have been assigned a load balancer target index.
+    assigned_index_count: u32,
     /// The store revision of the last sync. With `None`, the next sync evaluates every node.
-    synced: Option<Revision>,
+    synced_revision: Option<Revision>,
     /// The workload of each pod that was removed from behind a load balancer with node targets, in order.
-    removals: Vec<AppId>,
+    pod_removals: Vec<AppId>,
 }
 
 impl NodeTargets {
     pub(super) fn add(&mut self, node: NodeId, name: Name, pool: Option<PoolId>) {
-        let removals_seen = self.removals.len();
+        let removals_seen = self.pod_removals.len();
         *self.nodes.entry(node, NodeTarget::default()) =
-            NodeTarget { name, pool, removals_seen, ..NodeTarget::default() };
+            NodeTarget { name, pool, pod_removals_seen: removals_seen, ..NodeTarget::default() };
     }
 
     /// The node's index in every target group, if it has ever been a target.
@@ -58,17 +58,18 @@ impl NodeTargets {
 
     /// Makes the next sync evaluate every node, because a controller of another version may select other nodes.
     pub(super) fn force_full_sync(&mut self) {
-        self.synced = None;
+        self.synced_revision = None;
     }
 
     /// Evaluates the nodes that changed since the last sync. Returns the resulting changes, sorted by index.
     pub(super) fn sync(&mut self, behaviour: &Behaviour, ctx: &Ctx<'_>) -> Vec<TargetChange> {
         let now = ctx.store.revision();
         let node_of = |touched| if let Touched::Node(node) = touched { Some(node) } else { None };
-        let mut changed: Vec<NodeId> = match self.synced.replace(now).and_then(|from| ctx.store.touched(from, now)) {
-            Some(touched) => touched.filter_map(node_of).collect(),
-            None => self.nodes.ids().collect(),
-        };
+        let mut changed: Vec<NodeId> =
+            match self.synced_revision.replace(now).and_then(|from| ctx.store.touched(from, now)) {
+                Some(touched) => touched.filter_map(node_of).collect(),
+                None => self.nodes.ids().collect(),
+            };
         changed.sort_unstable();
         let mut changes = Vec::new();
         for id in changed {
@@ -79,10 +80,15 @@ impl NodeTargets {
                 && !(behaviour.cordon_leaves_balancer && object.unschedulable)
                 && !(behaviour.unready_leaves_balancer && object.ready != NodeReady::True)
                 && !(behaviour.exclude_label && object.excluded_from_balancers);
-            if std::mem::replace(&mut node.is_wanted, is_wanted) != is_wanted {
-                let index = *node.index.get_or_insert(self.indexed);
-                self.indexed = self.indexed.max(index + 1);
-                changes.push(TargetChange { index, target: Target::Node(id), name: node.name, is_wanted });
+            if std::mem::replace(&mut node.should_register, is_wanted) != is_wanted {
+                let index = *node.index.get_or_insert(self.assigned_index_count);
+                self.assigned_index_count = self.assigned_index_count.max(index + 1);
+                changes.push(TargetChange {
+                    index,
+                    target: Target::Node(id),
+                    name: node.name,
+                    should_register: is_wanted,
+                });
             }
         }
         changes.sort_unstable_by_key(|change| change.index);
@@ -92,17 +98,17 @@ impl NodeTargets {
     /// Permanently excludes the node from all load balancers. Returns its target index, if it has ever been a target.
     pub(super) fn deregister(&mut self, node: NodeId) -> Option<u32> {
         let node = self.nodes.entry(node, NodeTarget::default());
-        (node.is_deregistered, node.is_wanted) = (true, false);
+        (node.is_deregistered, node.should_register) = (true, false);
         node.index
     }
 
     pub(super) fn record_pod_removal(&mut self, app: AppId) {
-        self.removals.push(app);
+        self.pod_removals.push(app);
     }
 
     /// The workloads that have lost a pod since the previous call for this node.
     pub(super) fn take_pod_removals(&mut self, node: NodeId) -> &[AppId] {
-        let seen = std::mem::replace(&mut self.nodes[node].removals_seen, self.removals.len());
-        &self.removals[seen..]
+        let seen = std::mem::replace(&mut self.nodes[node].pod_removals_seen, self.pod_removals.len());
+        &self.pod_removals[seen..]
     }
 }

@@ -12,15 +12,15 @@ pub(super) struct Backend {
     /// The target's stable name, which seeds its random samples.
     pub(super) name: Name,
     /// The time of one health check. All others are a multiple of the check interval before or after it.
-    pub(super) phase: Time,
+    pub(super) health_check_offset: Time,
     /// Whether the service controller wants the target to be registered.
-    pub(super) is_wanted: bool,
+    pub(super) should_register: bool,
     /// When the registration completes. The target gets no connections before then, whatever its health.
     pub(super) registered_at: Time,
     /// Whether a health check would pass now.
-    pub(super) passes: bool,
+    pub(super) passes_health_check: bool,
     /// Whether the target will be in service once its pending transition takes effect.
-    pub(super) next_in_service: bool,
+    pub(super) will_be_in_service: bool,
     /// Incremented on each registration, deregistration or health change, so that events of an earlier one are ignored.
     pub(super) generation: u32,
     /// Whether the service controller selects the target and its registration has completed.
@@ -35,11 +35,11 @@ impl Backend {
         Backend {
             target,
             name,
-            phase: health_check_offset,
-            is_wanted: false,
+            health_check_offset,
+            should_register: false,
             registered_at: Time::ZERO,
-            passes: false,
-            next_in_service: false,
+            passes_health_check: false,
+            will_be_in_service: false,
             generation: 0,
             is_registered: false,
             is_in_service: false,
@@ -67,23 +67,30 @@ pub(super) struct TargetGroup {
     pub(super) backends: Vec<Backend>,
     /// Whether new connections go to all registered targets while none is in service.
     fail_open: bool,
-    in_service: usize,
+    in_service_count: usize,
     /// The sorted indices of the targets that were active at the last call of `publish_active_targets`.
-    published: Vec<u32>,
+    published_indices: Vec<u32>,
     was_failing_open: bool,
     /// Covers the indices of all targets that became active or inactive since the last call of
     /// `publish_active_targets`.
-    changed: Option<Range<u32>>,
+    changed_index_range: Option<Range<u32>>,
 }
 
 impl TargetGroup {
     pub(super) fn new(fail_open: bool) -> TargetGroup {
         let (backends, published) = (Vec::new(), Vec::new());
-        TargetGroup { backends, fail_open, in_service: 0, published, was_failing_open: false, changed: None }
+        TargetGroup {
+            backends,
+            fail_open,
+            in_service_count: 0,
+            published_indices: published,
+            was_failing_open: false,
+            changed_index_range: None,
+        }
     }
 
     pub(super) fn is_failing_open(&self) -> bool {
-        self.fail_open && self.in_service == 0
+        self.fail_open && self.in_service_count == 0
     }
 
     /// The targets that receive new connections.
@@ -101,14 +108,14 @@ impl TargetGroup {
 
     pub(super) fn set_in_service(&mut self, index: u32, is_in_service: bool) {
         let was_in_service = std::mem::replace(&mut self.backends[index as usize].is_in_service, is_in_service);
-        self.in_service = self.in_service + usize::from(is_in_service) - usize::from(was_in_service);
+        self.in_service_count = self.in_service_count + usize::from(is_in_service) - usize::from(was_in_service);
         if !self.was_failing_open && was_in_service != is_in_service {
             self.mark_changed(index);
         }
     }
 
     fn mark_changed(&mut self, index: u32) {
-        let changed = self.changed.get_or_insert(index..index + 1);
+        let changed = self.changed_index_range.get_or_insert(index..index + 1);
         *changed = changed.start.min(index)..changed.end.max(index + 1);
     }
 
@@ -116,16 +123,16 @@ impl TargetGroup {
     /// part of the list that was replaced.
     pub(super) fn publish_active_targets(&mut self, targets: &mut Vec<Target>) -> TargetListChange {
         let is_open = self.is_failing_open();
-        let mut changed = self.changed.take().unwrap_or_default();
+        let mut changed = self.changed_index_range.take().unwrap_or_default();
         if std::mem::replace(&mut self.was_failing_open, is_open) != is_open {
             changed = 0..self.backends.len() as u32;
         }
-        let position = |index: u32| self.published.partition_point(|other| *other < index);
+        let position = |index: u32| self.published_indices.partition_point(|other| *other < index);
         let removed = position(changed.start)..position(changed.end);
         let active: Vec<u32> = changed.filter(|index| self.backends[*index as usize].is_active(is_open)).collect();
-        let splice = TargetListChange { removed: removed.clone(), added: active.len() };
+        let splice = TargetListChange { removed: removed.clone(), added_count: active.len() };
         targets.splice(removed.clone(), active.iter().map(|index| self.backends[*index as usize].target));
-        self.published.splice(removed, active);
+        self.published_indices.splice(removed, active);
         splice
     }
 }
@@ -137,17 +144,17 @@ mod tests {
     use super::*;
     use crate::world::ids::NodeId;
 
-    const TARGETS: u32 = 5;
+    const TARGET_COUNT: u32 = 5;
 
     proptest! {
         #[test]
-        fn published_targets_equal_the_active_ones_and_the_splice_covers_every_change(
+        fn published_targets_equal_the_active_ones_and_every_change_is_reported(
             fail_open: bool,
-            steps in prop::collection::vec((0..TARGETS, any::<[bool; 3]>()), 0..60),
+            steps in prop::collection::vec((0..TARGET_COUNT, any::<[bool; 3]>()), 0..60),
         ) {
             let mut group = TargetGroup::new(fail_open);
             let backend = |node| Backend::new(Target::Node(NodeId(node)), Name::default(), Time::ZERO);
-            group.backends.extend((0..TARGETS).map(backend));
+            group.backends.extend((0..TARGET_COUNT).map(backend));
             let (mut targets, mut copy) = (Vec::new(), Vec::new());
             for (index, [is_registered, is_in_service, publishes]) in steps {
                 group.set_registered(index, is_registered);

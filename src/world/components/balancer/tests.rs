@@ -6,8 +6,8 @@ use crate::world::ids::SetId;
 use crate::world::store::NodeObject;
 use crate::world::testkit::{FakeCluster, fixed_ms, small_spec};
 
-const APP: AppId = AppId(0);
-const VERSION: Version = Version::new(1, 33, 4);
+const TEST_WORKLOAD_ID: AppId = AppId(0);
+const TEST_KUBERNETES_VERSION: Version = Version::new(1, 33, 4);
 
 /// Test harness: the load balancer of one workload, without the rest of the cluster.
 struct Harness {
@@ -23,7 +23,7 @@ impl Harness {
     /// Creates `nodes` nodes, with a ready pod on the first, behind a load balancer that fails open if `fail_open`.
     fn with_fail_open(policy: ExternalPolicy, nodes: u32, fail_open: bool) -> Harness {
         let mut spec = small_spec();
-        spec.apps[APP].balancer = Some(ServiceBalancerSpec {
+        spec.apps[TEST_WORKLOAD_ID].balancer = Some(ServiceBalancerSpec {
             policy,
             interval: Span::secs(10),
             timeout: Span::secs(5),
@@ -46,8 +46,8 @@ impl Harness {
         let mut scene = Harness { fake, balancers };
         let all: Vec<NodeId> = (0..nodes).map(|_| scene.add_node()).collect();
         scene.add_pod(all[0]);
-        all.iter().for_each(|node| scene.fake.rules.set(*node, scene.fake.store.revision()));
-        scene.balancers.begin(VERSION, ClientId(0), &mut scene.fake.ctx());
+        all.iter().for_each(|node| scene.fake.proxy_rules.set(*node, scene.fake.store.revision()));
+        scene.balancers.begin(TEST_KUBERNETES_VERSION, ClientId(0), &mut scene.fake.ctx());
         scene
     }
     fn apply_to_store(&mut self, change: &Change) {
@@ -55,9 +55,9 @@ impl Harness {
     }
     fn add_node(&mut self) -> NodeId {
         let node = self.fake.net.add(true);
-        self.fake.rules.add();
+        self.fake.proxy_rules.add();
         self.fake.store.add_machine(NodeObject::unregistered());
-        self.apply_to_store(&Change::RegisterNode { node, version: VERSION });
+        self.apply_to_store(&Change::RegisterNode { node, version: TEST_KUBERNETES_VERSION });
         self.balancers.add(node, Name::new("workers").part(u64::from(node.0)), Some(PoolId(0)));
         node
     }
@@ -66,21 +66,21 @@ impl Harness {
         self.apply_to_store(&Change::CreatePod { set: SetId(0) });
         self.apply_to_store(&Change::Bind { pod, node });
         self.apply_to_store(&Change::PodStatus { pod, phase: Phase::Running, ready: true });
-        self.apply_to_store(&Change::Endpoints { app: APP, pods: vec![(pod, Endpoint::Ready)] });
+        self.apply_to_store(&Change::Endpoints { app: TEST_WORKLOAD_ID, pods: vec![(pod, Endpoint::Ready)] });
     }
     /// Brings the node's kube-proxy rules up to date.
     fn sync_proxy_rules(&mut self, node: NodeId) {
-        let (from, to) = (self.fake.rules.revision(node), self.fake.store.revision());
-        self.fake.rules.set(node, to);
+        let (from, to) = (self.fake.proxy_rules.revision(node), self.fake.store.revision());
+        self.fake.proxy_rules.set(node, to);
         self.balancers.on_proxy_rules_changed(node, from, to, &mut self.fake.ctx());
     }
     /// Handles events until the node receives connections, and returns that time in seconds.
     fn run_until_active(&mut self, node: NodeId) -> Option<f64> {
-        while let Some(popped) = self.fake.out.queue.pop() {
+        while let Some(popped) = self.fake.effects.queue.pop() {
             self.fake.now = popped.at;
             let Event::Balancer(event) = popped.event else { panic!("only load balancers are in this scene") };
             self.balancers.step(event, &mut self.fake.ctx());
-            if self.balancers.used(APP).contains(&Target::Node(node)) {
+            if self.balancers.used(TEST_WORKLOAD_ID).contains(&Target::Node(node)) {
                 return Some(self.fake.now.since(Time::ZERO).as_secs_f64());
             }
         }
@@ -88,10 +88,10 @@ impl Harness {
     }
 }
 
-// kubernetes pkg/proxy/healthcheck/service_health.go: 503 without a local endpoint.
+// Source: kubernetes pkg/proxy/healthcheck/service_health.go. A node without a local endpoint answers 503.
 #[test]
 fn nodes_without_a_pod_start_out_of_service_under_the_local_policy() {
-    let nodes = |policy| Harness::new(policy, 3).balancers.used(APP);
+    let nodes = |policy| Harness::new(policy, 3).balancers.used(TEST_WORKLOAD_ID);
     assert_eq!(nodes(ExternalPolicy::Local), [Target::Node(NodeId(0))]);
     assert_eq!(nodes(ExternalPolicy::Cluster).len(), 3);
 }
@@ -105,23 +105,23 @@ fn a_node_enters_service_after_its_health_checks_once_it_has_a_ready_pod() {
     assert!((10.0..=20.0).contains(&at), "two checks, 10 s apart: {at}");
 }
 
-// AWS Network Load Balancers user guide, health checks: fail open.
+// Source: AWS Network Load Balancers user guide, health checks: with no healthy target, the load balancer fails open.
 #[test]
 fn without_a_healthy_target_only_a_fail_open_load_balancer_uses_all_targets() {
     for (fail_open, left) in [(true, 2), (false, 0)] {
         let mut scene = Harness::with_fail_open(ExternalPolicy::Local, 2, fail_open);
         let pod = PodId(0);
-        scene.apply_to_store(&Change::Endpoints { app: APP, pods: vec![(pod, Endpoint::Absent)] });
+        scene.apply_to_store(&Change::Endpoints { app: TEST_WORKLOAD_ID, pods: vec![(pod, Endpoint::Absent)] });
         scene.sync_proxy_rules(NodeId(0));
         assert_eq!(scene.run_until_active(NodeId(9)), None);
-        assert_eq!(scene.balancers.used(APP).len(), left, "fail open: {fail_open}");
+        assert_eq!(scene.balancers.used(TEST_WORKLOAD_ID).len(), left, "fail open: {fail_open}");
     }
 }
 
 #[test]
 fn a_fail_open_load_balancer_uses_an_unhealthy_target_only_once_it_is_registered() {
     let mut scene = Harness::with_fail_open(ExternalPolicy::Local, 1, true);
-    scene.apply_to_store(&Change::Endpoints { app: APP, pods: vec![(PodId(0), Endpoint::Absent)] });
+    scene.apply_to_store(&Change::Endpoints { app: TEST_WORKLOAD_ID, pods: vec![(PodId(0), Endpoint::Absent)] });
     scene.sync_proxy_rules(NodeId(0));
     let node = scene.add_node();
     scene.balancers.step(BalancerEvent::SyncsNodes, &mut scene.fake.ctx());

@@ -12,22 +12,22 @@ use crate::world::messages::effects::Ctx;
 pub(super) struct ExtraCapacity {
     /// Surge instances and when each became one: detached instances that run beside their replacements, and instances
     /// added by scaling out.
-    since: Vec<(NodeId, Time)>,
+    surge_start_times: Vec<(NodeId, Time)>,
     /// Extra capacity used by each node group: the control plane first, then each node pool.
-    groups: Vec<NodeGroupUsage>,
-    /// The highest number of instances above their groups' initial sizes.
-    peak: u32,
+    group_usage: Vec<NodeGroupUsage>,
+    /// The highest total number of instances above their node groups' initial sizes.
+    peak_extra_instances: u32,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 struct NodeGroupUsage {
-    /// Total running time of the surge instances that are gone.
-    time: Span,
+    /// Total running time of the node group's surge instances that no longer run.
+    finished_surge_time: Span,
     /// Instances launched minus instances terminated.
-    surplus: i32,
+    net_added_instances: i32,
 }
 
-fn group_index(pool: Option<PoolId>) -> usize {
+fn node_group_index(pool: Option<PoolId>) -> usize {
     pool.map_or(0, |pool| pool.index() + 1)
 }
 
@@ -37,18 +37,20 @@ fn counts_toward_extra_capacity(pool: Option<PoolId>, ctx: &Ctx<'_>) -> bool {
 
 impl ExtraCapacity {
     fn usage_mut(&mut self, pool: Option<PoolId>) -> &mut NodeGroupUsage {
-        let position = group_index(pool);
-        if self.groups.len() <= position {
-            self.groups.resize(position + 1, NodeGroupUsage::default());
+        let position = node_group_index(pool);
+        if self.group_usage.len() <= position {
+            self.group_usage.resize(position + 1, NodeGroupUsage::default());
         }
-        &mut self.groups[position]
+        &mut self.group_usage[position]
     }
 
     /// Records that a node group launched (`1`) or terminated (`-1`) an instance.
     pub(super) fn record_resize(&mut self, pool: Option<PoolId>, instance_delta: i32, ctx: &Ctx<'_>) {
         if counts_toward_extra_capacity(pool, ctx) {
-            self.usage_mut(pool).surplus += instance_delta;
-            self.peak = self.peak.max(self.groups.iter().map(|group| group.surplus.max(0).unsigned_abs()).sum());
+            self.usage_mut(pool).net_added_instances += instance_delta;
+            self.peak_extra_instances = self
+                .peak_extra_instances
+                .max(self.group_usage.iter().map(|group| group.net_added_instances.max(0).unsigned_abs()).sum());
         }
     }
 }
@@ -56,45 +58,50 @@ impl ExtraCapacity {
 impl Cloud {
     /// Total running time of surge instances, those beyond the cluster's normal size, up to `now`.
     pub fn extra_machine_time(&self, now: Time) -> Span {
-        let running = self.extra.since.iter().map(|(_, since)| now.since(*since));
-        self.extra.groups.iter().map(|group| group.time).chain(running).sum()
+        let running = self.extra_capacity.surge_start_times.iter().map(|(_, since)| now.since(*since));
+        self.extra_capacity.group_usage.iter().map(|group| group.finished_surge_time).chain(running).sum()
     }
 
     /// The part of [`Cloud::extra_machine_time`] that one node pool used.
     pub(crate) fn extra_instance_time_of(&self, pool: PoolId, now: Time) -> Span {
-        let running = self.extra.since.iter().filter(|(node, _)| self.instances[*node].pool == Some(pool));
-        let past = self.extra.groups.get(group_index(Some(pool))).map_or(Span::ZERO, |group| group.time);
+        let running =
+            self.extra_capacity.surge_start_times.iter().filter(|(node, _)| self.instances[*node].pool == Some(pool));
+        let past = self
+            .extra_capacity
+            .group_usage
+            .get(node_group_index(Some(pool)))
+            .map_or(Span::ZERO, |group| group.finished_surge_time);
         past + running.map(|(_, since)| now.since(*since)).sum()
     }
 
     /// The highest number of instances that ran beyond the cluster's normal size, without those shutting down.
     pub(crate) fn peak_extra_nodes(&self) -> u32 {
-        self.extra.peak
+        self.extra_capacity.peak_extra_instances
     }
 
     /// Starts counting surge time for an instance.
     pub fn surged(&mut self, node: NodeId, ctx: &Ctx<'_>) {
         if counts_toward_extra_capacity(self.instances[node].pool, ctx) {
-            self.extra.since.push((node, ctx.now));
+            self.extra_capacity.surge_start_times.push((node, ctx.now));
         }
     }
 
-    /// Stops counting surge time when `node` powers off: its own or, if its group shrank, that of an instance added to
-    /// the group.
+    /// Stops counting surge time when `node` powers off. The count stops for `node` itself or, if its group shrank, for
+    /// an instance that was added to the group.
     pub(super) fn stop_counting_surge(&mut self, node: NodeId, ctx: &Ctx<'_>) {
         let pool = self.instances[node].pool;
         if !self.instances[node].detached {
-            // The group replaces the instance, so its size stays the same.
+            // The node group replaces the instance, so the group's size stays the same.
             return;
         }
-        let own = self.extra.since.iter().position(|(surged, _)| *surged == node);
+        let own = self.extra_capacity.surge_start_times.iter().position(|(surged, _)| *surged == node);
         let is_added = |(surged, _): &(NodeId, Time)| {
             let other = &self.instances[*surged];
             other.pool == pool && !other.detached
         };
-        if let Some(place) = own.or_else(|| self.extra.since.iter().position(is_added)) {
-            let (_, since) = self.extra.since.swap_remove(place);
-            self.extra.usage_mut(pool).time += ctx.now.since(since);
+        if let Some(place) = own.or_else(|| self.extra_capacity.surge_start_times.iter().position(is_added)) {
+            let (_, since) = self.extra_capacity.surge_start_times.swap_remove(place);
+            self.extra_capacity.usage_mut(pool).finished_surge_time += ctx.now.since(since);
         }
     }
 }

@@ -42,7 +42,7 @@ pub enum CloudDisturbance {
         pool: Option<PoolId>,
         /// The defect of the image.
         flaw: Flaw,
-        /// True adds the defect, false removes it.
+        /// `true` adds the image defect, and `false` removes it.
         is: bool,
     },
     /// Makes an instance's current boot hang, or its next one if it is not booting.

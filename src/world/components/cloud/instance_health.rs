@@ -11,49 +11,49 @@ use crate::world::spec::HealthCheckKind;
 #[derive(Clone, Copy, Debug)]
 struct FlappingLink {
     node: NodeId,
-    spell: u32,
-    down: Span,
-    up: Span,
-    linked: bool,
+    injection_id: u32,
+    down_duration: Span,
+    up_duration: Span,
+    is_up: bool,
 }
 
 /// Active faults and boot state of instances.
 #[derive(Clone, Debug, Default)]
 pub(super) struct InstanceHealth {
     /// The defect, if any, in each node group's current image.
-    images: Vec<(Option<PoolId>, Flaw)>,
+    image_defects: Vec<(Option<PoolId>, Flaw)>,
     /// Instances launched from a defective image.
-    flawed: Vec<(NodeId, Flaw)>,
+    instance_defects: Vec<(NodeId, Flaw)>,
     /// Instances with a hanging-boot fault. The flag is true if a boot is hanging now.
-    hanging: Vec<(NodeId, bool)>,
-    flapping: Vec<FlappingLink>,
-    spells: u32,
+    boot_hang_faults: Vec<(NodeId, bool)>,
+    flapping_links: Vec<FlappingLink>,
+    flap_injection_count: u32,
     /// Instances that are booting or powered off.
-    down: Vec<NodeId>,
+    down_instances: Vec<NodeId>,
 }
 
 impl InstanceHealth {
     /// Records that an instance has booted (`is_up`) or is down.
     pub(super) fn set_instance_up(&mut self, node: NodeId, is_up: bool) {
-        self.down.retain(|other| *other != node);
+        self.down_instances.retain(|other| *other != node);
         if !is_up {
-            self.down.push(node);
+            self.down_instances.push(node);
         }
     }
 
     /// Forgets a terminated instance.
     pub(super) fn forget_instance(&mut self, node: NodeId) {
-        self.down.retain(|other| *other != node);
-        self.flawed.retain(|(other, _)| *other != node);
+        self.down_instances.retain(|other| *other != node);
+        self.instance_defects.retain(|(other, _)| *other != node);
     }
 
     /// Records that an instance starts booting. Returns whether the boot will complete.
     pub(super) fn try_begin_boot(&mut self, node: NodeId) -> bool {
         self.set_instance_up(node, false);
-        if self.flawed.contains(&(node, Flaw::NeverBoots)) {
+        if self.instance_defects.contains(&(node, Flaw::NeverBoots)) {
             return false;
         }
-        match self.hanging.iter_mut().find(|(other, _)| *other == node) {
+        match self.boot_hang_faults.iter_mut().find(|(other, _)| *other == node) {
             Some((_, hangs)) => {
                 *hangs = true;
                 false
@@ -63,54 +63,60 @@ impl InstanceHealth {
     }
 
     /// Toggles a flapping link and schedules the next toggle.
-    pub(super) fn toggle_link(&mut self, node: NodeId, injection: u32, ctx: &mut Ctx<'_>) {
-        let Some(at) = self.flapping.iter_mut().find(|at| at.node == node && at.spell == injection) else { return };
-        at.linked = !at.linked;
-        ctx.notify(Notice::Cloud(CloudNotice::Linked(node, at.linked)));
-        ctx.after(if at.linked { at.up } else { at.down }, Event::Cloud(CloudEvent::Flaps { node, spell: injection }));
+    pub(super) fn toggle_flapping_link(&mut self, node: NodeId, injection_id: u32, ctx: &mut Ctx<'_>) {
+        let Some(at) = self.flapping_links.iter_mut().find(|at| at.node == node && at.injection_id == injection_id)
+        else {
+            return;
+        };
+        at.is_up = !at.is_up;
+        ctx.notify(Notice::Cloud(CloudNotice::Linked(node, at.is_up)));
+        ctx.after(
+            if at.is_up { at.up_duration } else { at.down_duration },
+            Event::Cloud(CloudEvent::Flaps { node, spell: injection_id }),
+        );
     }
 }
 
 impl Cloud {
     /// Adds (`is`) or removes a defect in a node group's image. Instances already launched are unaffected.
     pub fn image_is_flawed(&mut self, pool: Option<PoolId>, flaw: Flaw, is: bool) {
-        self.upkeep.images.retain(|(other, _)| *other != pool);
+        self.health.image_defects.retain(|(other, _)| *other != pool);
         if is {
-            self.upkeep.images.push((pool, flaw));
+            self.health.image_defects.push((pool, flaw));
         }
     }
 
     /// The image defect that an instance was launched with, if any.
     pub fn flaw(&self, node: NodeId) -> Option<Flaw> {
-        self.upkeep.flawed.iter().find(|(other, _)| *other == node).map(|(_, flaw)| *flaw)
+        self.health.instance_defects.iter().find(|(other, _)| *other == node).map(|(_, flaw)| *flaw)
     }
 
     /// Gives a newly launched instance the defect of its node group's image, if any.
     pub(super) fn apply_image_defect(&mut self, node: NodeId) {
         let pool = self.instances[node].pool;
-        let flaw = self.upkeep.images.iter().find(|(other, _)| *other == pool).map(|(_, flaw)| *flaw);
-        self.upkeep.flawed.extend(flaw.map(|flaw| (node, flaw)));
+        let flaw = self.health.image_defects.iter().find(|(other, _)| *other == pool).map(|(_, flaw)| *flaw);
+        self.health.instance_defects.extend(flaw.map(|flaw| (node, flaw)));
     }
 
     /// Makes an instance's current boot hang, or its next one if it is not booting.
     pub fn boot_hangs(&mut self, node: NodeId, powered: bool) {
         let boots = !powered && self.instances[node].running;
         if boots {
-            self.boots[node] += 1;
+            self.boot_counts[node] += 1;
         }
-        self.upkeep.hanging.push((node, boots));
+        self.health.boot_hang_faults.push((node, boots));
     }
 
     /// An instance's stable name and boot sequence number. `None` if its boot is hanging or it does not exist.
-    pub(crate) fn current_boot(&self, node: NodeId) -> Option<(Name, u32)> {
-        let boots = self.boots.get(node).filter(|_| !self.upkeep.hanging.contains(&(node, true)))?;
+    pub(crate) fn current_boot_id(&self, node: NodeId) -> Option<(Name, u32)> {
+        let boots = self.boot_counts.get(node).filter(|_| !self.health.boot_hang_faults.contains(&(node, true)))?;
         Some((self.names[node], *boots))
     }
 
     /// Removes a hanging-boot fault. An instance that is hanging boots again.
     pub fn boot_is_mended(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        let Some(at) = self.upkeep.hanging.iter().position(|(other, _)| *other == node) else { return };
-        let (_, hangs) = self.upkeep.hanging.remove(at);
+        let Some(at) = self.health.boot_hang_faults.iter().position(|(other, _)| *other == node) else { return };
+        let (_, hangs) = self.health.boot_hang_faults.remove(at);
         if hangs && self.instances[node].running {
             self.boots(node, ctx);
         }
@@ -119,16 +125,22 @@ impl Cloud {
     /// Makes a node's network link flap, alternating between `down` and `up`.
     pub fn flaps(&mut self, node: NodeId, (down, up): (Span, Span), ctx: &mut Ctx<'_>) {
         self.settles(node, ctx);
-        self.upkeep.spells += 1;
-        let spell = self.upkeep.spells;
-        self.upkeep.flapping.push(FlappingLink { node, spell, down, up, linked: true });
-        self.upkeep.toggle_link(node, spell, ctx);
+        self.health.flap_injection_count += 1;
+        let spell = self.health.flap_injection_count;
+        self.health.flapping_links.push(FlappingLink {
+            node,
+            injection_id: spell,
+            down_duration: down,
+            up_duration: up,
+            is_up: true,
+        });
+        self.health.toggle_flapping_link(node, spell, ctx);
     }
 
     /// Stops a node's link from flapping and leaves it up.
     pub fn settles(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        if let Some(at) = self.upkeep.flapping.iter().position(|at| at.node == node)
-            && !self.upkeep.flapping.remove(at).linked
+        if let Some(at) = self.health.flapping_links.iter().position(|at| at.node == node)
+            && !self.health.flapping_links.remove(at).is_up
         {
             ctx.notify(Notice::Cloud(CloudNotice::Linked(node, true)));
         }
@@ -150,7 +162,7 @@ impl Cloud {
 
     /// Runs the health check: terminates an instance that is not up, so that its node group replaces it.
     pub(super) fn run_health_check(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        if self.instances[node].running && self.upkeep.down.contains(&node) {
+        if self.instances[node].running && self.health.down_instances.contains(&node) {
             self.terminate(node, ctx);
         }
     }

@@ -15,40 +15,40 @@ use crate::world::messages::reported::RefusedLaunch;
 /// A node group's request to launch an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LaunchRequest {
-    /// A replacement for this instance.
+    /// Launch a replacement for this instance.
     Replace(NodeId),
-    /// An additional instance at this position of a node pool, or of the control plane if `None`.
-    Grow(Option<PoolId>, u32),
+    /// Launch an additional instance at this position of a node pool, or of the control plane if the pool is `None`.
+    ScaleUp(Option<PoolId>, u32),
 }
 
 /// Launch state of all node groups: conditions that block launches, and requests waiting for a retry.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LaunchState {
-    troubles: Vec<Trouble>,
+    launch_blockers: Vec<Trouble>,
     /// Instances that are shutting down. They still count against the quota and zone capacity.
-    stopping: Vec<NodeId>,
+    stopping_instances: Vec<NodeId>,
     /// Failed launch requests that await a retry, each with its failure count. `refused` lists the same requests for
     /// upgrade tools to read.
-    waiting: Vec<(LaunchRequest, u32)>,
-    refused: Vec<RefusedLaunch>,
+    awaiting_retry: Vec<(LaunchRequest, u32)>,
+    refused_launches: Vec<RefusedLaunch>,
     /// Launch requests that were cancelled before they were fulfilled.
-    forgone: Vec<LaunchRequest>,
+    cancelled_requests: Vec<LaunchRequest>,
 }
 
 impl LaunchState {
     pub(super) fn failed_launches(&self) -> &[RefusedLaunch] {
-        &self.refused
+        &self.refused_launches
     }
     pub(super) fn mark_stopping(&mut self, node: NodeId) {
-        self.stopping.push(node);
+        self.stopping_instances.push(node);
     }
     pub(super) fn mark_terminated(&mut self, node: NodeId) {
-        self.stopping.retain(|other| *other != node);
+        self.stopping_instances.retain(|other| *other != node);
     }
     fn remove_request(&mut self, request: LaunchRequest) {
-        if let Some(at) = self.waiting.iter().position(|(waiting, _)| *waiting == request) {
-            self.waiting.remove(at);
-            self.refused.remove(at);
+        if let Some(at) = self.awaiting_retry.iter().position(|(waiting, _)| *waiting == request) {
+            self.awaiting_retry.remove(at);
+            self.refused_launches.remove(at);
         }
     }
 }
@@ -56,12 +56,12 @@ impl LaunchState {
 impl Cloud {
     /// Starts a condition that prevents instance launches.
     pub fn trouble_begins(&mut self, trouble: Trouble) {
-        self.launches.troubles.push(trouble);
+        self.launches.launch_blockers.push(trouble);
     }
     /// Ends a condition that prevents instance launches, and lets node pools rebalance their zones.
     pub fn trouble_ends(&mut self, trouble: Trouble, ctx: &mut Ctx<'_>) {
-        if let Some(at) = self.launches.troubles.iter().position(|other| *other == trouble) {
-            self.launches.troubles.remove(at);
+        if let Some(at) = self.launches.launch_blockers.iter().position(|other| *other == trouble) {
+            self.launches.launch_blockers.remove(at);
         }
         for pool in ctx.spec.pools.ids() {
             self.schedule_rebalance(pool, ctx);
@@ -71,10 +71,10 @@ impl Cloud {
     /// `pool` is `None`. An instance that has already launched is kept.
     pub fn forgo(&mut self, pool: Option<PoolId>, slot: u32) {
         if let Some(pool) = pool {
-            self.grown[pool] -= 1;
+            self.pool_size_deltas[pool] -= 1;
         }
-        self.launches.remove_request(LaunchRequest::Grow(pool, slot));
-        self.launches.forgone.push(LaunchRequest::Grow(pool, slot));
+        self.launches.remove_request(LaunchRequest::ScaleUp(pool, slot));
+        self.launches.cancelled_requests.push(LaunchRequest::ScaleUp(pool, slot));
     }
 
     /// Attempts a launch and returns its zone. Returns `None` if the request was cancelled, or if it failed and will be
@@ -82,41 +82,41 @@ impl Cloud {
     pub(super) fn try_launch(&mut self, request: LaunchRequest, ctx: &mut Ctx<'_>) -> Option<ZoneId> {
         let (pool, slot) = match request {
             LaunchRequest::Replace(node) => (self.instances[node].pool, self.instances[node].slot),
-            LaunchRequest::Grow(pool, slot) => (pool, slot),
+            LaunchRequest::ScaleUp(pool, slot) => (pool, slot),
         };
         let zone = match request {
             LaunchRequest::Replace(node) => self.instances[node].zone,
-            LaunchRequest::Grow(pool, slot) => ctx.store.layout().zone_at_position(ctx.spec, pool, slot),
+            LaunchRequest::ScaleUp(pool, slot) => ctx.store.layout().zone_at_position(ctx.spec, pool, slot),
         };
-        if let Some(at) = self.launches.forgone.iter().position(|other| *other == request) {
-            self.launches.forgone.remove(at);
+        if let Some(at) = self.launches.cancelled_requests.iter().position(|other| *other == request) {
+            self.launches.cancelled_requests.remove(at);
             return None;
         }
-        let at = self.launches.waiting.iter().position(|(waiting, _)| *waiting == request);
+        let at = self.launches.awaiting_retry.iter().position(|(waiting, _)| *waiting == request);
         match self.pick_launch_zone(pool, zone, ctx) {
             Ok(zone) => {
                 self.launches.remove_request(request);
                 Some(zone)
             }
             Err(why) => {
-                let tries = at.map_or(0, |at| self.launches.waiting[at].1);
+                let tries = at.map_or(0, |at| self.launches.awaiting_retry[at].1);
                 let (first, longest) = node_group_spec(pool, ctx).retry;
                 let wait = (first * (1 << tries.min(20))).min(longest);
                 match at {
                     Some(at) => {
-                        self.launches.waiting[at].1 += 1;
-                        self.launches.refused[at].why = why;
+                        self.launches.awaiting_retry[at].1 += 1;
+                        self.launches.refused_launches[at].why = why;
                     }
                     None => {
-                        self.launches.waiting.push((request, 1));
-                        self.launches.refused.push(RefusedLaunch { pool, slot, zone, why });
+                        self.launches.awaiting_retry.push((request, 1));
+                        self.launches.refused_launches.push(RefusedLaunch { pool, slot, zone, why });
                     }
                 }
                 ctx.note(Fact::LaunchRefused { pool, slot, why });
                 let event = match request {
                     LaunchRequest::Replace(node) => CloudEvent::Launches(node),
-                    LaunchRequest::Grow(Some(pool), slot) => CloudEvent::Grows { pool, slot },
-                    LaunchRequest::Grow(None, slot) => CloudEvent::GrowsMasters { slot },
+                    LaunchRequest::ScaleUp(Some(pool), slot) => CloudEvent::Grows { pool, slot },
+                    LaunchRequest::ScaleUp(None, slot) => CloudEvent::GrowsMasters { slot },
                 };
                 ctx.after(wait, Event::Cloud(event));
                 None
@@ -133,22 +133,24 @@ impl Cloud {
         ctx: &Ctx<'_>,
     ) -> Result<ZoneId, Refusal> {
         let launches = &self.launches;
-        let machines = || self.instances.iter().filter(|machine| machine.running).count() + launches.stopping.len();
+        let machines =
+            || self.instances.iter().filter(|machine| machine.running).count() + launches.stopping_instances.len();
         let spent = ctx.spec.quota.is_some_and(|quota| machines() >= quota as usize);
-        if spent || launches.troubles.contains(&Trouble::Quota) {
+        if spent || launches.launch_blockers.contains(&Trouble::Quota) {
             return Err(Refusal::Quota);
         }
-        let holds_addresses = |node: NodeId| self.instances[node].running || launches.stopping.contains(&node);
+        let holds_addresses =
+            |node: NodeId| self.instances[node].running || launches.stopping_instances.contains(&node);
         let nodes =
             |of| self.instances.entries().filter(|(id, it)| it.pool == Some(of) && holds_addresses(*id)).count();
         let is_subnet_full = ctx.store.layout().first_full_subnet(pool, |of| nodes(of) as u64).is_some();
-        if is_subnet_full || launches.troubles.contains(&Trouble::Group(pool)) {
+        if is_subnet_full || launches.launch_blockers.contains(&Trouble::Group(pool)) {
             return Err(Refusal::Failed);
         }
         let asked = node_group_spec(pool, ctx);
         let has_room = |preferred_zone: ZoneId| {
             let full = asked.zone_capacity.is_some_and(|most| self.instances_in_zone(pool, preferred_zone) >= most);
-            !full && !launches.troubles.contains(&Trouble::Zone(preferred_zone))
+            !full && !launches.launch_blockers.contains(&Trouble::Zone(preferred_zone))
         };
         if has_room(preferred_zone) {
             return Ok(preferred_zone);
@@ -165,6 +167,6 @@ impl Cloud {
     fn instances_in_zone(&self, pool: Option<PoolId>, zone: ZoneId) -> u32 {
         let here = |node: NodeId| self.instances[node].pool == pool && self.instances[node].zone == zone;
         let running = self.instances.entries().filter(|(node, machine)| machine.running && here(*node)).count();
-        (running + self.launches.stopping.iter().filter(|node| here(**node)).count()) as u32
+        (running + self.launches.stopping_instances.iter().filter(|node| here(**node)).count()) as u32
     }
 }

@@ -61,7 +61,7 @@ pub enum CloudEvent {
     },
     /// A node pool tries to launch an additional instance.
     Grows {
-        /// The node pool.
+        /// The node pool that launches the additional instance.
         pool: PoolId,
         /// Position of the new instance in the pool.
         slot: u32,
@@ -101,23 +101,23 @@ pub enum CloudEvent {
 #[derive(Clone, Debug, Default)]
 pub struct Cloud {
     instances: IdVec<NodeId, Instance>,
-    census: InstanceIndex,
+    instance_index: InstanceIndex,
     names: IdVec<NodeId, Name>,
     /// Counts detachments and terminations of instances.
-    left: u64,
+    removal_count: u64,
     /// Each instance's boot sequence number, used to discard stale boot events.
-    boots: IdVec<NodeId, u32>,
-    /// Version of new control-plane instances. `templates` holds the same for each node pool.
-    masters_template: Version,
-    templates: IdVec<PoolId, Version>,
+    boot_counts: IdVec<NodeId, u32>,
+    /// The Kubernetes version in the launch template of control-plane instances.
+    control_plane_template: Version,
+    pool_templates: IdVec<PoolId, Version>,
     /// Each node pool's desired size minus its initial size.
-    grown: IdVec<PoolId, i32>,
-    extra: ExtraCapacity,
+    pool_size_deltas: IdVec<PoolId, i32>,
+    extra_capacity: ExtraCapacity,
     launches: LaunchState,
-    upkeep: InstanceHealth,
+    health: InstanceHealth,
     /// Instances in graceful node shutdown. The option is `None` for a termination and `Some(wipe the disk)` for a
     /// reboot.
-    stopping: Vec<(NodeId, Option<bool>)>,
+    shutting_down: Vec<(NodeId, Option<bool>)>,
     rebalancing: Rebalancing,
 }
 
@@ -125,7 +125,12 @@ impl Cloud {
     /// Creates a cloud with no instances and every node group's template at `version`.
     pub fn new(version: Version, pools: usize) -> Cloud {
         let (templates, grown) = ((0..pools).map(|_| version).collect(), (0..pools).map(|_| 0).collect());
-        Cloud { masters_template: version, templates, grown, ..Cloud::default() }
+        Cloud {
+            control_plane_template: version,
+            pool_templates: templates,
+            pool_size_deltas: grown,
+            ..Cloud::default()
+        }
     }
 
     /// All instances ever launched.
@@ -135,22 +140,22 @@ impl Cloud {
 
     /// An index of the instances by node group and position.
     pub(crate) fn instance_index(&self) -> &InstanceIndex {
-        &self.census
+        &self.instance_index
     }
 
     /// Every instance, past or present, whose ordinal within its own node group is `slot`.
-    fn instances_with_ordinal(&self, slot: u32) -> impl Iterator<Item = &Instance> {
-        self.census.instances_in_slot(slot).map(|node| &self.instances[node])
+    fn instances_in_group_slot(&self, slot: u32) -> impl Iterator<Item = &Instance> {
+        self.instance_index.instances_in_slot(slot).map(|node| &self.instances[node])
     }
 
     /// A counter that changes whenever a node group gains or loses an instance.
     pub fn fleet(&self) -> u64 {
-        self.left + self.instances.len() as u64
+        self.removal_count + self.instances.len() as u64
     }
 
     /// Each node pool's desired size minus its initial size.
     pub fn grown_by(&self) -> &IdVec<PoolId, i32> {
-        &self.grown
+        &self.pool_size_deltas
     }
 
     /// An instance's stable name, which seeds its random samples: its node pool, its position in the pool, and how many
@@ -162,16 +167,16 @@ impl Cloud {
     /// Records a new instance and returns its id.
     pub fn add(&mut self, instance: Instance, name: Name) -> NodeId {
         self.names.push(name);
-        self.boots.push(0);
-        self.census.add(instance.pool, instance.slot, instance.running && !instance.detached);
+        self.boot_counts.push(0);
+        self.instance_index.add(instance.pool, instance.slot, instance.running && !instance.detached);
         self.instances.push(instance)
     }
 
     /// Sets the version of future instances of a node pool, or of the control plane if `pool` is `None`.
     pub fn set_template(&mut self, pool: Option<PoolId>, version: Version) {
         match pool {
-            Some(pool) => self.templates[pool] = version,
-            None => self.masters_template = version,
+            Some(pool) => self.pool_templates[pool] = version,
+            None => self.control_plane_template = version,
         }
     }
 
@@ -185,8 +190,8 @@ impl Cloud {
     pub fn successor(&self, node: NodeId) -> (Instance, u32) {
         let old = &self.instances[node];
         let same_place = |other: &&Instance| other.pool == old.pool && other.master == old.master;
-        let incarnation = self.instances_with_ordinal(old.slot).filter(same_place).count() as u32;
-        let version = old.pool.map_or(self.masters_template, |pool| self.templates[pool]);
+        let incarnation = self.instances_in_group_slot(old.slot).filter(same_place).count() as u32;
+        let version = old.pool.map_or(self.control_plane_template, |pool| self.pool_templates[pool]);
         // Only a replacement instance's label ends in a `.N` suffix to strip. A real node name may contain dots too.
         let first = old.label.rsplit_once('.').filter(|_| incarnation > 1).map_or(&*old.label, |(first, _)| first);
         let label = format!("{first}.{incarnation}");
@@ -196,10 +201,10 @@ impl Cloud {
     /// Describes an additional instance at `slot` of a node pool, from the pool's current template. Also returns how
     /// many instances have held that position before.
     pub fn grown(&self, pool: PoolId, slot: u32, group: &str) -> (Instance, u32) {
-        let incarnation = self.instances_with_ordinal(slot).filter(|other| other.pool == Some(pool)).count() as u32;
+        let incarnation = self.instances_in_group_slot(slot).filter(|other| other.pool == Some(pool)).count() as u32;
         let first = format!("{group}-{}", slot + 1);
         let label = if incarnation == 0 { first } else { format!("{first}.{incarnation}") };
-        let version = self.templates[pool];
+        let version = self.pool_templates[pool];
         let (detached, running) = (false, true);
         (
             Instance { pool: Some(pool), master: None, slot, zone: ZoneId(0), version, detached, running, label },
@@ -217,7 +222,7 @@ impl Cloud {
     pub fn grown_master(&self, master: MasterId, slot: u32, zone: ZoneId) -> (Instance, u32) {
         let same_place = |other: &&Instance| other.pool.is_none() && other.slot == slot;
         let incarnation = self.instances.iter().filter(same_place).count() as u32;
-        let (version, label) = (self.masters_template, format!("master-{}", master.index() + 1));
+        let (version, label) = (self.control_plane_template, format!("master-{}", master.index() + 1));
         let master = Some(master);
         (Instance { pool: None, master, slot, zone, version, detached: false, running: true, label }, incarnation)
     }
@@ -227,7 +232,7 @@ impl Cloud {
         match event {
             CloudEvent::GoesOff(node) => {
                 self.launches.mark_terminated(node);
-                self.upkeep.forget_instance(node);
+                self.health.forget_instance(node);
                 ctx.note(Fact::MachineOff { node });
                 ctx.notify(Notice::Cloud(CloudNotice::MachineOff(node)));
                 if !self.instances[node].detached {
@@ -245,24 +250,24 @@ impl Cloud {
                 ctx.notify(Notice::Cloud(CloudNotice::Launches(node, zone)));
             }
             CloudEvent::Boots { node, boot } => {
-                if self.instances[node].running && self.boots[node] == boot {
-                    self.upkeep.set_instance_up(node, true);
+                if self.instances[node].running && self.boot_counts[node] == boot {
+                    self.health.set_instance_up(node, true);
                     ctx.note(Fact::MachineUp { node });
                     ctx.notify(Notice::Cloud(CloudNotice::MachineUp(node)));
                 }
             }
             CloudEvent::Grows { pool, slot } => {
-                if let Some(zone) = self.try_launch(LaunchRequest::Grow(Some(pool), slot), ctx) {
+                if let Some(zone) = self.try_launch(LaunchRequest::ScaleUp(Some(pool), slot), ctx) {
                     ctx.notify(Notice::Cloud(CloudNotice::Grows(pool, slot, zone)));
                 }
             }
             CloudEvent::GrowsMasters { slot } => {
-                if let Some(zone) = self.try_launch(LaunchRequest::Grow(None, slot), ctx) {
+                if let Some(zone) = self.try_launch(LaunchRequest::ScaleUp(None, slot), ctx) {
                     ctx.notify(Notice::Cloud(CloudNotice::GrowsMasters(slot, zone)));
                 }
             }
             CloudEvent::Restarts { node, boot, wiped } => {
-                if self.instances[node].running && self.boots[node] == boot {
+                if self.instances[node].running && self.boot_counts[node] == boot {
                     ctx.note(Fact::MachineOff { node });
                     ctx.notify(Notice::Cloud(CloudNotice::MachineRestarts(node, wiped)));
                 }
@@ -271,14 +276,14 @@ impl Cloud {
             CloudEvent::Rebalances(pool) => self.launch_in_smallest_zone(pool, ctx),
             CloudEvent::EvensOut(pool) => self.remove_from_largest_zone(pool, ctx),
             CloudEvent::Checks(node) => self.run_health_check(node, ctx),
-            CloudEvent::Flaps { node, spell } => self.upkeep.toggle_link(node, spell, ctx),
+            CloudEvent::Flaps { node, spell } => self.health.toggle_flapping_link(node, spell, ctx),
         }
     }
 
     /// Starts booting a newly launched instance. A control-plane instance also waits for its etcd volume.
     pub fn launched(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         ctx.note(Fact::MachineLaunched { node });
-        self.extra.record_resize(self.instances[node].pool, 1, ctx);
+        self.extra_capacity.record_resize(self.instances[node].pool, 1, ctx);
         self.apply_image_defect(node);
         self.boots(node, ctx);
         self.schedule_health_check(node, ctx);
@@ -294,9 +299,9 @@ impl Cloud {
         if self.instances[node].master.is_some() {
             wait = wait.max(spec.volume_attach.sample(&mut ctx.draw(Purpose::VolumeAttach, self.names[node], 0)));
         }
-        self.boots[node] += 1;
-        if self.upkeep.try_begin_boot(node) {
-            ctx.after(wait, Event::Cloud(CloudEvent::Boots { node, boot: self.boots[node] }));
+        self.boot_counts[node] += 1;
+        if self.health.try_begin_boot(node) {
+            ctx.after(wait, Event::Cloud(CloudEvent::Boots { node, boot: self.boot_counts[node] }));
         }
     }
 
@@ -304,7 +309,7 @@ impl Cloud {
     pub fn grow(&mut self, pool: PoolId, slot: u32, ctx: &mut Ctx<'_>) {
         let name = Name::new("grown").part(pool.index() as u64).part(u64::from(slot));
         let wait = ctx.spec.pools[pool].machine.launch.sample(&mut ctx.draw(Purpose::Launch, name, ctx.now.nanos()));
-        self.grown[pool] += 1;
+        self.pool_size_deltas[pool] += 1;
         ctx.after(wait, Event::Cloud(CloudEvent::Grows { pool, slot }));
     }
 
@@ -321,10 +326,10 @@ impl Cloud {
         let instance = &mut self.instances[node];
         if instance.running {
             if let Some(pool) = instance.pool.filter(|_| !instance.detached) {
-                self.grown[pool] -= 1;
+                self.pool_size_deltas[pool] -= 1;
             }
             instance.detached = true;
-            self.left += 1;
+            self.removal_count += 1;
             self.terminate(node, ctx);
         }
     }
@@ -337,9 +342,9 @@ impl Cloud {
             return;
         }
         if let Some(pool) = instance.pool.filter(|_| wiped) {
-            instance.version = self.templates[pool];
+            instance.version = self.pool_templates[pool];
         }
-        self.boots[node] += 1;
+        self.boot_counts[node] += 1;
         ctx.note(Fact::MachineStopping { node });
         self.begin_graceful_shutdown(node, Some(wiped), ctx);
     }
@@ -347,7 +352,7 @@ impl Cloud {
     /// Begins graceful node shutdown: the kubelet's inhibitor lock delays the shutdown until its pods have stopped or
     /// `shutdown_grace` expires. Source: `pkg/kubelet/nodeshutdown/nodeshutdown_manager_linux.go`.
     fn begin_graceful_shutdown(&mut self, node: NodeId, reboot_wipes_disk: Option<bool>, ctx: &mut Ctx<'_>) {
-        self.stopping.push((node, reboot_wipes_disk));
+        self.shutting_down.push((node, reboot_wipes_disk));
         let grace = instance_spec(self.instances[node].pool, ctx).shutdown_grace;
         if grace.is_zero() {
             return self.stops(node, ctx);
@@ -356,12 +361,12 @@ impl Cloud {
         ctx.after(grace, Event::Cloud(CloudEvent::PodsLate(node)));
     }
 
-    /// Ends an instance's wait for its pods and proceeds with the shutdown. Does nothing if the instance is not
+    /// Ends a graceful node shutdown's wait for pods and continues the shutdown. Does nothing if the instance is not
     /// waiting.
     pub fn stops(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        let Some(place) = self.stopping.iter().position(|(other, _)| *other == node) else { return };
-        let (_, again) = self.stopping.swap_remove(place);
-        let (spec, boot) = (instance_spec(self.instances[node].pool, ctx), self.boots[node]);
+        let Some(place) = self.shutting_down.iter().position(|(other, _)| *other == node) else { return };
+        let (_, again) = self.shutting_down.swap_remove(place);
+        let (spec, boot) = (instance_spec(self.instances[node].pool, ctx), self.boot_counts[node]);
         let ordinal = if again.is_some() { u64::from(boot) } else { 0 };
         let lasts = spec.shutdown.sample(&mut ctx.draw(Purpose::Shutdown, self.names[node], ordinal));
         if spec.closes_sockets {
@@ -376,13 +381,13 @@ impl Cloud {
 
     /// Boots an instance again after a reboot. Its volumes are still attached.
     pub fn reboots(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        let (name, boot) = (self.names[node], self.boots[node]);
+        let (name, boot) = (self.names[node], self.boot_counts[node]);
         let wait = instance_spec(self.instances[node].pool, ctx).boot.sample(&mut ctx.draw(
             Purpose::Boot,
             name,
             u64::from(boot),
         ));
-        if self.upkeep.try_begin_boot(node) {
+        if self.health.try_begin_boot(node) {
             ctx.after(wait, Event::Cloud(CloudEvent::Boots { node, boot }));
         }
         self.schedule_health_check(node, ctx);
@@ -390,9 +395,9 @@ impl Cloud {
 
     /// Records that an instance lost power, which cancels any boot in progress.
     pub fn power_off(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        self.stopping.retain(|(other, again)| *other != node || again.is_none());
-        self.boots[node] += 1;
-        self.upkeep.set_instance_up(node, false);
+        self.shutting_down.retain(|(other, again)| *other != node || again.is_none());
+        self.boot_counts[node] += 1;
+        self.health.set_instance_up(node, false);
         self.schedule_health_check(node, ctx);
     }
 
@@ -402,11 +407,11 @@ impl Cloud {
             return;
         }
         self.instances[node].running = false;
-        self.census.remove_from_group(self.instances[node].pool, node);
-        self.left += 1;
+        self.instance_index.remove_from_group(self.instances[node].pool, node);
+        self.removal_count += 1;
         self.launches.mark_stopping(node);
         self.rebalancing.on_terminated(node);
-        self.extra.record_resize(self.instances[node].pool, -1, ctx);
+        self.extra_capacity.record_resize(self.instances[node].pool, -1, ctx);
         ctx.note(Fact::MachineStopping { node });
         self.begin_graceful_shutdown(node, None, ctx);
     }
@@ -417,8 +422,8 @@ impl Cloud {
             return;
         }
         self.instances[node].detached = true;
-        self.census.remove_from_group(self.instances[node].pool, node);
-        self.left += 1;
+        self.instance_index.remove_from_group(self.instances[node].pool, node);
+        self.removal_count += 1;
         let wait = instance_spec(self.instances[node].pool, ctx).launch;
         let wait = wait.sample(&mut ctx.draw(Purpose::Launch, self.names[node], 0));
         ctx.after(wait, Event::Cloud(CloudEvent::Launches(node)));

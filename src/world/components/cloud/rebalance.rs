@@ -19,74 +19,75 @@ use crate::world::scale_in::leavers;
 const REBALANCE_DELAY: Span = Span::mins(1);
 /// Delay from the rebalancing launch until an instance in the largest zone is removed. Source:
 /// aws/containers-roadmap issue 1453.
-const REMOVAL_DELAY: Span = Span::secs(21);
+const REBALANCE_REMOVAL_DELAY: Span = Span::secs(21);
 
 /// The state of zone rebalancing in all node pools.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Rebalancing {
     /// Node pools with a zone rebalancing scheduled.
-    scheduled: Vec<PoolId>,
+    scheduled_pools: Vec<PoolId>,
     /// Running instances that were taken out of their node groups.
-    leaving: Vec<NodeId>,
-    /// For each node pool that got a second node group, the number of instances launched before it.
-    separated: BTreeMap<PoolId, usize>,
+    removed_instances: Vec<NodeId>,
+    /// For each node pool that got a second node group, the total number of instances launched before that group was
+    /// added.
+    second_group_first_index: BTreeMap<PoolId, usize>,
 }
 
 impl Rebalancing {
     pub(super) fn on_terminated(&mut self, node: NodeId) {
-        self.leaving.retain(|other| *other != node);
+        self.removed_instances.retain(|other| *other != node);
     }
 }
 
 impl Cloud {
     /// Running instances that zone rebalancing has taken out of their node groups.
     pub(crate) fn removed_by_rebalancing(&self) -> &[NodeId] {
-        &self.rebalancing.leaving
+        &self.rebalancing.removed_instances
     }
 
     /// Puts the pool's future instances in a second node group. Each group starts out balanced, so the pool is not
     /// rebalanced while it has both.
     pub(crate) fn start_second_node_group(&mut self, pool: PoolId) {
-        self.rebalancing.separated.insert(pool, self.instances.len());
+        self.rebalancing.second_group_first_index.insert(pool, self.instances.len());
     }
 
     fn has_old_and_new_node_groups(&self, pool: PoolId) -> bool {
-        let older = self.rebalancing.separated.get(&pool).copied().unwrap_or(0);
+        let older = self.rebalancing.second_group_first_index.get(&pool).copied().unwrap_or(0);
         self.instances.iter().take(older).any(|instance| instance.running && instance.pool == Some(pool))
     }
 
     /// Schedules zone rebalancing if the pool needs it. Called when the pool's instances or the available capacity
     /// change.
     pub(super) fn schedule_rebalance(&mut self, pool: PoolId, ctx: &mut Ctx<'_>) {
-        if !self.rebalancing.scheduled.contains(&pool) && self.zone_to_rebalance_into(pool, ctx).is_some() {
-            self.rebalancing.scheduled.push(pool);
+        if !self.rebalancing.scheduled_pools.contains(&pool) && self.zone_to_rebalance_into(pool, ctx).is_some() {
+            self.rebalancing.scheduled_pools.push(pool);
             ctx.after(REBALANCE_DELAY, Event::Cloud(CloudEvent::Rebalances(pool)));
         }
     }
 
     /// First rebalancing step: launches an instance in the zone that has the fewest.
     pub(super) fn launch_in_smallest_zone(&mut self, pool: PoolId, ctx: &mut Ctx<'_>) {
-        self.rebalancing.scheduled.retain(|other| *other != pool);
+        self.rebalancing.scheduled_pools.retain(|other| *other != pool);
         let Some(zone) = self.zone_to_rebalance_into(pool, ctx) else { return };
         let taken = |slot: &u32| {
             let here = |machine: &&Instance| machine.pool == Some(pool);
             self.instances.iter().filter(here).any(|machine| machine.running && machine.slot == *slot)
         };
         let Some(slot) = (0..).find(|slot| !taken(slot)) else { return };
-        self.grown[pool] += 1;
+        self.pool_size_deltas[pool] += 1;
         ctx.notify(Notice::Cloud(CloudNotice::Grows(pool, slot, zone)));
-        ctx.after(REMOVAL_DELAY, Event::Cloud(CloudEvent::EvensOut(pool)));
+        ctx.after(REBALANCE_REMOVAL_DELAY, Event::Cloud(CloudEvent::EvensOut(pool)));
     }
 
     /// Second rebalancing step: takes an instance out of the zone that has the most.
     pub(super) fn remove_from_largest_zone(&mut self, pool: PoolId, ctx: &mut Ctx<'_>) {
         let policy = ctx.spec.pools[pool].group.scale_in;
         for node in leavers(&self.instances, pool, policy, 1) {
-            self.grown[pool] -= 1;
+            self.pool_size_deltas[pool] -= 1;
             self.instances[node].detached = true;
-            self.census.remove_from_group(Some(pool), node);
-            self.left += 1;
-            self.rebalancing.leaving.push(node);
+            self.instance_index.remove_from_group(Some(pool), node);
+            self.removal_count += 1;
+            self.rebalancing.removed_instances.push(node);
         }
         self.schedule_rebalance(pool, ctx);
     }
@@ -104,7 +105,7 @@ impl Cloud {
             .filter(|machine| machine.running && !machine.detached && machine.pool == Some(pool))
             .map(|machine| machine.zone)
             .collect();
-        if (own.len() as i64) < i64::from(spec.count) + i64::from(self.grown[pool]) {
+        if (own.len() as i64) < i64::from(spec.count) + i64::from(self.pool_size_deltas[pool]) {
             return None;
         }
         let count = |zone: &ZoneId| own.iter().filter(|other| *other == zone).count();

@@ -14,18 +14,18 @@ use crate::world::spec::HpaSpec;
 use crate::world::store::Change;
 
 /// Interval between HPA syncs. Source: `--horizontal-pod-autoscaler-sync-period`.
-const SYNC_PERIOD: Span = Span::secs(15);
+const HPA_SYNC_PERIOD: Span = Span::secs(15);
 /// Reciprocal of the HPA tolerance: a metric within one tenth of its target causes no scaling.
 /// Source: `--horizontal-pod-autoscaler-tolerance` 0.1.
-const TOLERANCE_RECIPROCAL: u128 = 10;
+const HPA_TOLERANCE_RECIPROCAL: u128 = 10;
 /// Scale-down stabilization window: the HPA scales down only to the highest recommendation within this time.
 /// Source: `--horizontal-pod-autoscaler-downscale-stabilization`.
-const STABILIZATION_WINDOW: Span = Span::mins(5);
+const SCALE_DOWN_STABILIZATION_WINDOW: Span = Span::mins(5);
 /// Delay until a change in load appears in the metrics. Source: metrics-server `--metric-resolution`.
 const METRICS_RESOLUTION: Span = Span::secs(15);
 /// Scale-up limit per sync, as (pods to add, factor to multiply by). The larger result applies.
 /// Source: `autoscaling/v2` `defaults.go` scaleUp policies.
-const SCALE_UP_LIMIT: (u32, u32) = (4, 2);
+const SCALE_UP_MAX_PODS_AND_FACTOR: (u32, u32) = (4, 2);
 
 /// The state of one workload's HorizontalPodAutoscaler.
 #[derive(Clone, Debug)]
@@ -33,15 +33,15 @@ struct HpaState {
     app: AppId,
     hpa: HpaSpec,
     /// Recent replica recommendations, each with the time of the sync that first made it. The last one is current.
-    history: Vec<(Time, u32)>,
+    recommendations: Vec<(Time, u32)>,
     /// Time of the next scheduled sync, or `Time::NEVER` if nothing has changed.
-    due: Time,
+    next_sync_at: Time,
 }
 
 /// The state of the HorizontalPodAutoscaler controller.
 #[derive(Clone, Debug, Default)]
 pub(super) struct HpaController {
-    phase: Time,
+    sync_offset: Time,
     scalers: Vec<HpaState>,
 }
 
@@ -49,9 +49,9 @@ pub(super) struct HpaController {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct ObservedLoad {
     /// Total request rate to the workload, in millionths of a request per second.
-    offered: u64,
-    ready: u32,
-    unready: u32,
+    request_rate_micros: u64,
+    ready_pods: u32,
+    unready_pods: u32,
 }
 
 impl ObservedLoad {
@@ -61,12 +61,16 @@ impl ObservedLoad {
     fn desired_replicas(self, current_replicas: u32, target: u64) -> u32 {
         let on_target = |pods: u32| {
             let full = u128::from(pods) * u128::from(target);
-            full.abs_diff(u128::from(self.offered)) * TOLERANCE_RECIPROCAL <= full
+            full.abs_diff(u128::from(self.request_rate_micros)) * HPA_TOLERANCE_RECIPROCAL <= full
         };
-        let more = |pods: u32| u128::from(self.offered) > u128::from(pods) * u128::from(target);
-        let all = self.ready + self.unready;
-        let calm = on_target(self.ready) || more(self.ready) && (on_target(all) || !more(all));
-        if calm { current_replicas } else { u32::try_from(self.offered.div_ceil(target.max(1))).unwrap_or(u32::MAX) }
+        let more = |pods: u32| u128::from(self.request_rate_micros) > u128::from(pods) * u128::from(target);
+        let all = self.ready_pods + self.unready_pods;
+        let calm = on_target(self.ready_pods) || more(self.ready_pods) && (on_target(all) || !more(all));
+        if calm {
+            current_replicas
+        } else {
+            u32::try_from(self.request_rate_micros.div_ceil(target.max(1))).unwrap_or(u32::MAX)
+        }
     }
 }
 
@@ -76,9 +80,9 @@ impl HpaController {
         let scaled = ctx.spec.apps.entries().filter_map(|(app, asked)| asked.hpa.map(|hpa| (app, hpa)));
         let scaler = |(app, hpa)| {
             let current = ctx.store.deployments().now(app).replicas;
-            HpaState { app, hpa, history: vec![(ctx.now, current)], due: Time::NEVER }
+            HpaState { app, hpa, recommendations: vec![(ctx.now, current)], next_sync_at: Time::NEVER }
         };
-        HpaController { phase: sync_offset, scalers: scaled.map(scaler).collect() }
+        HpaController { sync_offset, scalers: scaled.map(scaler).collect() }
     }
 
     /// Schedules the first sync of every autoscaler, once the leader's caches are synced.
@@ -107,11 +111,11 @@ impl HpaController {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        let tick = not_before.max(ctx.now + Span::nanos(1)).next_tick(self.phase, SYNC_PERIOD);
+        let tick = not_before.max(ctx.now + Span::nanos(1)).next_tick(self.sync_offset, HPA_SYNC_PERIOD);
         let scaler = &mut self.scalers[hpa_index];
-        if tick < scaler.due {
-            scaler.due = tick;
-            let event = ControllersEvent::Autoscale { master: manager.master, app: scaler.app };
+        if tick < scaler.next_sync_at {
+            scaler.next_sync_at = tick;
+            let event = ControllersEvent::Autoscale { master: manager.control_plane_node, app: scaler.app };
             ctx.at(tick, Event::Controllers(event));
         }
     }
@@ -119,14 +123,15 @@ impl HpaController {
     /// Runs one sync of the workload's HorizontalPodAutoscaler, and scales the workload if necessary.
     pub(super) fn sync(&mut self, app: AppId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         let Some(at) = self.scalers.iter().position(|scaler| scaler.app == app) else { return };
-        if self.scalers[at].due != ctx.now {
+        if self.scalers[at].next_sync_at != ctx.now {
             return;
         }
-        self.scalers[at].due = Time::NEVER;
+        self.scalers[at].next_sync_at = Time::NEVER;
         let hpa = self.scalers[at].hpa;
         match metrics_available_at(hpa, manager, ctx) {
             Some(from) if from <= ctx.now => {}
-            // Without metrics nothing is scaled. If the metrics source has just recovered, wait for its first metrics.
+            // The HPA does not scale without metrics. If the metrics source has just recovered, wait for its first
+            // metrics.
             Some(from) => return self.schedule_sync(at, from, manager, ctx),
             None => return,
         }
@@ -136,21 +141,25 @@ impl HpaController {
         if let Some(change) = groups().filter_map(|group| group.next_change(seen)).min() {
             self.schedule_sync(at, change + METRICS_RESOLUTION, manager, ctx);
         }
-        let current = ctx.store.deployments().at(app, manager.cursor).map_or(0, |deployment| deployment.replicas);
-        let mut load =
-            ObservedLoad { offered: groups().map(|group| group.rate_at(seen).micros()).sum(), ready: 0, unready: 0 };
+        let current =
+            ctx.store.deployments().at(app, manager.watch_revision).map_or(0, |deployment| deployment.replicas);
+        let mut load = ObservedLoad {
+            request_rate_micros: groups().map(|group| group.rate_at(seen).micros()).sum(),
+            ready_pods: 0,
+            unready_pods: 0,
+        };
         for pod in ctx.store.pods_of(app) {
             if let Some(object) = manager.cached_pod(*pod, ctx).filter(|object| object.is_live()) {
-                load.ready += u32::from(object.ready);
-                load.unready += u32::from(!object.ready);
+                load.ready_pods += u32::from(object.ready);
+                load.unready_pods += u32::from(!object.ready);
             }
         }
         // Autoscaling is disabled at zero replicas, and there are no metrics without a Ready pod.
-        if current == 0 || load.ready == 0 {
+        if current == 0 || load.ready_pods == 0 {
             return;
         }
         let wanted = load.desired_replicas(current, hpa.target.micros());
-        let limit = (current + SCALE_UP_LIMIT.0).max(current * SCALE_UP_LIMIT.1);
+        let limit = (current + SCALE_UP_MAX_PODS_AND_FACTOR.0).max(current * SCALE_UP_MAX_PODS_AND_FACTOR.1);
         let (lasting, held_until) = self.scalers[at].stabilize_recommendation(wanted, ctx.now);
         let next = if wanted > current { wanted.min(limit) } else { lasting.min(current) }.clamp(hpa.min, hpa.max);
         if let Some(until) = held_until {
@@ -159,7 +168,7 @@ impl HpaController {
         if next != current {
             ctx.write(manager.client, Change::Scale { app, replicas: next }, Reply::Never);
             // The next sync checks whether the write succeeded and whether more scaling is needed.
-            self.schedule_sync(at, ctx.now + SYNC_PERIOD, manager, ctx);
+            self.schedule_sync(at, ctx.now + HPA_SYNC_PERIOD, manager, ctx);
         }
     }
 }
@@ -168,22 +177,30 @@ impl HpaState {
     /// Adds a recommendation to the stabilization window. Returns the highest one in the window and, if that exceeds
     /// `desired_replicas`, when it expires.
     fn stabilize_recommendation(&mut self, desired_replicas: u32, now: Time) -> (u32, Option<Time>) {
-        if self.history.last().is_none_or(|(_, last)| *last != desired_replicas) {
-            self.history.push((now, desired_replicas));
+        if self.recommendations.last().is_none_or(|(_, last)| *last != desired_replicas) {
+            self.recommendations.push((now, desired_replicas));
         }
         // A recommendation was last made one sync before its successor, and expires one stabilization window later.
         let leaves = |at: usize, history: &[(Time, u32)]| {
-            history
-                .get(at + 1)
-                .map(|(next, _)| Time::ZERO + (*next + STABILIZATION_WINDOW).since(Time::ZERO + SYNC_PERIOD))
+            history.get(at + 1).map(|(next, _)| {
+                Time::ZERO + (*next + SCALE_DOWN_STABILIZATION_WINDOW).since(Time::ZERO + HPA_SYNC_PERIOD)
+            })
         };
-        while leaves(0, &self.history).is_some_and(|leaves| leaves <= now) {
-            self.history.remove(0);
+        while leaves(0, &self.recommendations).is_some_and(|leaves| leaves <= now) {
+            self.recommendations.remove(0);
         }
-        let highest =
-            self.history.iter().map(|(_, desired_replicas)| *desired_replicas).max().unwrap_or(desired_replicas);
-        let held = self.history.iter().rposition(|(_, other)| *other == highest).filter(|_| highest > desired_replicas);
-        (highest, held.and_then(|at| leaves(at, &self.history)))
+        let highest = self
+            .recommendations
+            .iter()
+            .map(|(_, desired_replicas)| *desired_replicas)
+            .max()
+            .unwrap_or(desired_replicas);
+        let held = self
+            .recommendations
+            .iter()
+            .rposition(|(_, other)| *other == highest)
+            .filter(|_| highest > desired_replicas);
+        (highest, held.and_then(|at| leaves(at, &self.recommendations)))
     }
 }
 
@@ -201,8 +218,12 @@ mod tests {
     use super::*;
     use crate::base::Rate;
 
-    fn observed_load(offered: u64, ready: u32, unready: u32) -> ObservedLoad {
-        ObservedLoad { offered: Rate::per_sec(offered).micros(), ready, unready }
+    fn observed_load(requests_per_sec: u64, ready: u32, unready: u32) -> ObservedLoad {
+        ObservedLoad {
+            request_rate_micros: Rate::per_sec(requests_per_sec).micros(),
+            ready_pods: ready,
+            unready_pods: unready,
+        }
     }
 
     /// Source: `replica_calculator_test.go`. A usage ratio within 0.1 of 1 changes nothing, and unready pods damp a
@@ -227,7 +248,7 @@ mod tests {
     fn the_hpa_scales_down_only_after_the_stabilization_window() {
         let at = |seconds| Time::ZERO + Span::secs(seconds);
         let hpa = HpaSpec { min: 1, max: 9, target: Rate::per_sec(1), metrics: None };
-        let mut scaler = HpaState { app: AppId(0), hpa, history: vec![(at(0), 6)], due: Time::NEVER };
+        let mut scaler = HpaState { app: AppId(0), hpa, recommendations: vec![(at(0), 6)], next_sync_at: Time::NEVER };
         assert_eq!(scaler.stabilize_recommendation(2, at(60)), (6, Some(at(345))));
         assert_eq!(scaler.stabilize_recommendation(4, at(75)), (6, Some(at(345))));
         assert_eq!(

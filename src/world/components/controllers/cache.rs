@@ -8,7 +8,7 @@ use crate::world::store::{Endpoint, Phase, PodObject};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct PodSummary {
     /// Whether the Pod object has ever been observed, even if it has since been removed.
-    pub(super) known: bool,
+    pub(super) ever_observed: bool,
     /// Whether the Pod object currently exists.
     pub(super) exists: bool,
     /// Whether the pod counts towards its ReplicaSet: it has not finished and is not being deleted.
@@ -22,12 +22,12 @@ pub(super) struct PodSummary {
 
 impl PodSummary {
     const UNKNOWN: PodSummary =
-        PodSummary { known: false, exists: false, active: false, healthy: false, endpoint: Endpoint::Absent };
+        PodSummary { ever_observed: false, exists: false, active: false, healthy: false, endpoint: Endpoint::Absent };
 
     fn from_pod(pod: &PodObject) -> PodSummary {
         let ended = is_terminal_phase(pod.phase);
         PodSummary {
-            known: true,
+            ever_observed: true,
             exists: !pod.gone,
             active: pod.is_live() && !ended,
             healthy: pod.is_healthy(),
@@ -46,17 +46,17 @@ pub(super) struct PodChange {
 
 /// A `PodSummary` packed into one byte, because one is kept for every pod that ever existed.
 #[derive(Clone, Copy, Debug)]
-struct PackedSummary(u8);
+struct PackedPodSummary(u8);
 
-impl PackedSummary {
-    fn pack(summary: PodSummary) -> PackedSummary {
-        let bits = [summary.known, summary.exists, summary.active, summary.healthy];
+impl PackedPodSummary {
+    fn pack(summary: PodSummary) -> PackedPodSummary {
+        let bits = [summary.ever_observed, summary.exists, summary.active, summary.healthy];
         let endpoint = match summary.endpoint {
             Endpoint::Absent => 0,
             Endpoint::Ready => 1,
             Endpoint::Terminating => 2,
         };
-        PackedSummary(bits.iter().fold(endpoint, |packed, bit| packed << 1 | u8::from(*bit)))
+        PackedPodSummary(bits.iter().fold(endpoint, |packed, bit| packed << 1 | u8::from(*bit)))
     }
     fn unpack(self) -> PodSummary {
         let bit = |place: u8| self.0 >> place & 1 == 1;
@@ -65,7 +65,7 @@ impl PackedSummary {
             1 => Endpoint::Ready,
             _ => Endpoint::Terminating,
         };
-        PodSummary { known: bit(3), exists: bit(2), active: bit(1), healthy: bit(0), endpoint }
+        PodSummary { ever_observed: bit(3), exists: bit(2), active: bit(1), healthy: bit(0), endpoint }
     }
 }
 
@@ -110,39 +110,41 @@ pub(super) struct ReplicaSetCounts {
 /// The last observed state of each pod, and the counts derived from it.
 #[derive(Clone, Debug)]
 pub(super) struct PodCache {
-    marks: IdVec<PodId, PackedSummary>,
-    apps: IdVec<AppId, WorkloadCounts>,
-    sets: Vec<ReplicaSetCounts>,
+    pod_summaries: IdVec<PodId, PackedPodSummary>,
+    counts_by_workload: IdVec<AppId, WorkloadCounts>,
+    counts_by_replica_set: Vec<ReplicaSetCounts>,
 }
 
 impl PodCache {
     /// Creates an empty cache for `apps` workloads.
     pub(super) fn new(apps: usize) -> PodCache {
-        PodCache { marks: IdVec::new(), apps: (0..apps).map(|_| WorkloadCounts::default()).collect(), sets: Vec::new() }
+        PodCache {
+            pod_summaries: IdVec::new(),
+            counts_by_workload: (0..apps).map(|_| WorkloadCounts::default()).collect(),
+            counts_by_replica_set: Vec::new(),
+        }
     }
-    /// Returns the pod counts of a workload.
     pub(super) fn workload_counts(&self, app: AppId) -> WorkloadCounts {
-        self.apps[app]
+        self.counts_by_workload[app]
     }
-    /// Returns the pod counts of a ReplicaSet.
     pub(super) fn replica_set_counts(&self, set: SetId) -> ReplicaSetCounts {
-        self.sets.get(set.index()).copied().unwrap_or_default()
+        self.counts_by_replica_set.get(set.index()).copied().unwrap_or_default()
     }
     /// Updates the counts with the latest version of a pod, and returns its previous and new summary.
     pub(super) fn update_pod(&mut self, pod: PodId, object: &PodObject) -> PodChange {
-        if self.sets.len() <= object.set.index() {
-            self.sets.resize(object.set.index() + 1, ReplicaSetCounts::default());
+        if self.counts_by_replica_set.len() <= object.set.index() {
+            self.counts_by_replica_set.resize(object.set.index() + 1, ReplicaSetCounts::default());
         }
         let new = PodSummary::from_pod(object);
         let old = std::mem::replace(
-            self.marks.entry(pod, PackedSummary::pack(PodSummary::UNKNOWN)),
-            PackedSummary::pack(new),
+            self.pod_summaries.entry(pod, PackedPodSummary::pack(PodSummary::UNKNOWN)),
+            PackedPodSummary::pack(new),
         )
         .unpack();
-        let app = &mut self.apps[object.app];
+        let app = &mut self.counts_by_workload[object.app];
         app.total = app.total + u32::from(new.exists) - u32::from(old.exists);
         app.healthy = app.healthy + u32::from(new.healthy) - u32::from(old.healthy);
-        let set = &mut self.sets[object.set.index()];
+        let set = &mut self.counts_by_replica_set[object.set.index()];
         set.active = set.active + u32::from(new.active) - u32::from(old.active);
         let ready = |mark: PodSummary| u32::from(mark.active && mark.healthy);
         set.ready = set.ready + ready(new) - ready(old);
@@ -159,8 +161,9 @@ mod tests {
         for bits in 0..16_u8 {
             for endpoint in [Endpoint::Absent, Endpoint::Ready, Endpoint::Terminating] {
                 let bit = |place: u8| bits >> place & 1 == 1;
-                let mark = PodSummary { known: bit(3), exists: bit(2), active: bit(1), healthy: bit(0), endpoint };
-                assert_eq!(PackedSummary::pack(mark).unpack(), mark);
+                let mark =
+                    PodSummary { ever_observed: bit(3), exists: bit(2), active: bit(1), healthy: bit(0), endpoint };
+                assert_eq!(PackedPodSummary::pack(mark).unpack(), mark);
             }
         }
     }

@@ -15,20 +15,20 @@ use crate::world::store::{Change, NodeReady};
 /// The state of the cloud node lifecycle controller.
 #[derive(Clone, Debug)]
 pub(super) struct CloudNodeLifecycle {
-    phase: Time,
+    check_offset: Time,
 }
 
 impl CloudNodeLifecycle {
-    /// Creates a controller whose checks run at `phase + k * period`.
+    /// Creates a controller that checks nodes at `check_offset` plus multiples of the node monitor period.
     pub(super) fn new(check_offset: Time) -> CloudNodeLifecycle {
-        CloudNodeLifecycle { phase: check_offset }
+        CloudNodeLifecycle { check_offset }
     }
     /// If the node is not Ready and its instance is gone, schedules the first periodic check at or after `from`.
     pub(super) fn schedule_check(&self, node: NodeId, from: Time, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         if should_delete_node(node, manager, ctx) {
             let period = ctx.spec.control_plane.controllers.node_monitor_period;
-            let check = ControllersEvent::InstanceCheck { master: manager.master, node };
-            ctx.at(from.next_tick(self.phase, period), Event::Controllers(check));
+            let check = ControllersEvent::InstanceCheck { master: manager.control_plane_node, node };
+            ctx.at(from.next_tick(self.check_offset, period), Event::Controllers(check));
         }
     }
     /// Deletes the Node object if the node is not Ready and its instance is gone.
@@ -44,5 +44,6 @@ impl CloudNodeLifecycle {
 }
 
 fn should_delete_node(node: NodeId, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> bool {
-    manager.machines[node].gone && manager.cached_node(node, ctx).is_some_and(|object| object.ready != NodeReady::True)
+    manager.instances[node].is_removed
+        && manager.cached_node(node, ctx).is_some_and(|object| object.ready != NodeReady::True)
 }

@@ -14,64 +14,64 @@ use super::Key;
 pub(super) struct InstanceInfo {
     /// Stable name of the instance, which seeds its random samples.
     pub(super) name: Name,
-    /// The machine's node pool, or `None` for a control-plane node.
+    /// The instance's node pool, or `None` for a control-plane node.
     pub(super) pool: Option<PoolId>,
-    /// The machine's failure domain.
+    /// The instance's availability zone.
     pub(super) zone: ZoneId,
     /// Whether the cloud provider has removed the instance.
-    pub(super) gone: bool,
-    /// Whether the cloud provider's volume detach operations hang for this machine.
-    pub(super) holds_volumes: bool,
+    pub(super) is_removed: bool,
+    /// Whether the cloud provider's volume detach operations hang for this instance.
+    pub(super) volume_detach_hangs: bool,
 }
 
 /// A kind of controller write that does not go through a work queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum UnqueuedWrite {
     /// Sets a node's Ready condition to Unknown.
-    NodeUnknown,
+    MarkNodeUnknown,
     /// Marks a pod on an unreachable node as not Ready.
-    PodUnready,
+    MarkPodNotReady,
     /// Deletes a pod from a node with a NoExecute taint.
     TaintEviction,
     /// Removes an orphaned pod (pod garbage collection).
-    Orphan,
+    OrphanPodDeletion,
     /// Deletes a Node object whose instance no longer exists.
     NodeDeletion,
     /// Deletes a pod from a node that is not Ready, when taint-based eviction is not in use.
     PodEviction,
     /// Attaches or detaches a volume. The accompanying `NodeId` holds the volume's index.
-    Volume,
+    VolumeAttachDetach,
 }
 
 /// A decoded request token, which identifies the write that an API response belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum WriteOrigin {
     /// A write made while reconciling this work queue key.
-    Of(Key),
+    Reconcile(Key),
     /// A write outside the work queues, concerning this node.
-    For(UnqueuedWrite, NodeId),
+    Unqueued(UnqueuedWrite, NodeId),
 }
 
 /// Context passed to controllers: the controller manager process, its API client and its view of the cluster.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ControllerContext<'a> {
-    pub(super) master: MasterId,
+    pub(super) control_plane_node: MasterId,
     pub(super) client: ClientId,
     pub(super) incarnation: u32,
     pub(super) version: Version,
     /// The last revision that the process has observed through its watch.
-    pub(super) cursor: Revision,
-    pub(super) machines: &'a IdVec<NodeId, InstanceInfo>,
+    pub(super) watch_revision: Revision,
+    pub(super) instances: &'a IdVec<NodeId, InstanceInfo>,
 }
 
 impl ControllerContext<'_> {
     /// Returns the pod as seen in the controller manager's cache, if it exists there.
     pub(super) fn cached_pod(&self, pod: PodId, ctx: &Ctx<'_>) -> Option<PodObject> {
-        ctx.store.pods().at(pod, self.cursor).filter(|object| !object.gone)
+        ctx.store.pods().at(pod, self.watch_revision).filter(|object| !object.gone)
     }
     /// Returns the Node as seen in the controller manager's cache, if it exists there.
     pub(super) fn cached_node<'s>(&self, node: NodeId, ctx: &'s Ctx<'_>) -> Option<&'s NodeObject> {
-        ctx.store.nodes().at(node, self.cursor).filter(|object| object.exists)
+        ctx.store.nodes().at(node, self.watch_revision).filter(|object| object.exists)
     }
     /// Whether the node has the `out-of-service` taint and this controller manager version honors it.
     pub(super) fn is_out_of_service(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
@@ -82,7 +82,7 @@ impl ControllerContext<'_> {
     pub(super) fn is_node_in_service(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
         self.cached_node(node, ctx).is_some() && !self.is_out_of_service(node, ctx)
     }
-    /// Sends a write for work queue key `key`. The response is decoded as [`WriteOrigin::Of`]. The caller must also
+    /// Sends a write for work queue key `key`. The response is decoded as [`WriteOrigin::Reconcile`]. The caller must also
     /// record the write with `Workqueue::record_write_sent`.
     pub(super) fn write_for_queue_key(&self, key: Key, change: Change, ctx: &mut Ctx<'_>) {
         let (kind, index) = match key {
@@ -93,22 +93,26 @@ impl ControllerContext<'_> {
             Key::Taints(node) => (5, node.index()),
         };
         let token = pack_reply_token(kind, self.incarnation, index);
-        ctx.write(self.client, change, Reply::Always(ReplyTo::Controllers { master: self.master, token }));
+        ctx.write(self.client, change, Reply::Always(ReplyTo::Controllers { master: self.control_plane_node, token }));
     }
     /// Sends a write outside the work queues. Only a failure produces a response, which is decoded as
-    /// [`WriteOrigin::For`].
+    /// [`WriteOrigin::Unqueued`].
     pub(super) fn write_for_node(&self, write: UnqueuedWrite, node: NodeId, change: Change, ctx: &mut Ctx<'_>) {
         let kind = match write {
-            UnqueuedWrite::NodeUnknown => 6,
-            UnqueuedWrite::PodUnready => 7,
+            UnqueuedWrite::MarkNodeUnknown => 6,
+            UnqueuedWrite::MarkPodNotReady => 7,
             UnqueuedWrite::TaintEviction => 8,
-            UnqueuedWrite::Orphan => 9,
+            UnqueuedWrite::OrphanPodDeletion => 9,
             UnqueuedWrite::NodeDeletion => 10,
             UnqueuedWrite::PodEviction => 11,
-            UnqueuedWrite::Volume => 12,
+            UnqueuedWrite::VolumeAttachDetach => 12,
         };
         let token = pack_reply_token(kind, self.incarnation, node.index());
-        ctx.write(self.client, change, Reply::OnFailure(ReplyTo::Controllers { master: self.master, token }));
+        ctx.write(
+            self.client,
+            change,
+            Reply::OnFailure(ReplyTo::Controllers { master: self.control_plane_node, token }),
+        );
     }
 }
 
@@ -117,18 +121,18 @@ impl ControllerContext<'_> {
 pub(super) fn decode_write_token(kind: u32, index: usize) -> Option<WriteOrigin> {
     let node = NodeId::from_index(index);
     Some(match kind {
-        1 => WriteOrigin::Of(Key::Deployment(Id::from_index(index))),
-        2 => WriteOrigin::Of(Key::Endpoints(Id::from_index(index))),
-        3 => WriteOrigin::Of(Key::Set(Id::from_index(index))),
-        4 => WriteOrigin::Of(Key::Budget(Id::from_index(index))),
-        5 => WriteOrigin::Of(Key::Taints(node)),
-        6 => WriteOrigin::For(UnqueuedWrite::NodeUnknown, node),
-        7 => WriteOrigin::For(UnqueuedWrite::PodUnready, node),
-        8 => WriteOrigin::For(UnqueuedWrite::TaintEviction, node),
-        9 => WriteOrigin::For(UnqueuedWrite::Orphan, node),
-        10 => WriteOrigin::For(UnqueuedWrite::NodeDeletion, node),
-        11 => WriteOrigin::For(UnqueuedWrite::PodEviction, node),
-        12 => WriteOrigin::For(UnqueuedWrite::Volume, node),
+        1 => WriteOrigin::Reconcile(Key::Deployment(Id::from_index(index))),
+        2 => WriteOrigin::Reconcile(Key::Endpoints(Id::from_index(index))),
+        3 => WriteOrigin::Reconcile(Key::Set(Id::from_index(index))),
+        4 => WriteOrigin::Reconcile(Key::Budget(Id::from_index(index))),
+        5 => WriteOrigin::Reconcile(Key::Taints(node)),
+        6 => WriteOrigin::Unqueued(UnqueuedWrite::MarkNodeUnknown, node),
+        7 => WriteOrigin::Unqueued(UnqueuedWrite::MarkPodNotReady, node),
+        8 => WriteOrigin::Unqueued(UnqueuedWrite::TaintEviction, node),
+        9 => WriteOrigin::Unqueued(UnqueuedWrite::OrphanPodDeletion, node),
+        10 => WriteOrigin::Unqueued(UnqueuedWrite::NodeDeletion, node),
+        11 => WriteOrigin::Unqueued(UnqueuedWrite::PodEviction, node),
+        12 => WriteOrigin::Unqueued(UnqueuedWrite::VolumeAttachDetach, node),
         _ => return None,
     })
 }

@@ -29,7 +29,7 @@ const BURST_REPLICAS: usize = 250;
 #[derive(Clone, Copy, Debug, Default)]
 struct NodePodCounts {
     /// Number of existing pods, including terminating ones.
-    exist: u16,
+    existing: u16,
     /// Number of pods that have not finished and are not being deleted.
     active: u16,
 }
@@ -37,25 +37,24 @@ struct NodePodCounts {
 /// The controller's state for one DaemonSet.
 #[derive(Clone, Debug, Default)]
 struct DaemonSetState {
-    nodes: Vec<NodePodCounts>,
+    pod_counts_by_node: Vec<NodePodCounts>,
     /// Nodes to examine in the next sync.
-    dirty: BTreeSet<NodeId>,
+    dirty_nodes: BTreeSet<NodeId>,
     /// Nodes with a pod creation that the watch has not confirmed yet.
-    created: BTreeSet<NodeId>,
+    expected_creations: BTreeSet<NodeId>,
     /// Pods whose deletion the watch has not confirmed yet.
-    deleted: Vec<PodId>,
+    expected_deletions: Vec<PodId>,
 }
 
 impl DaemonSetState {
     fn counts_mut(&mut self, node: NodeId) -> &mut NodePodCounts {
-        if self.nodes.len() <= node.index() {
-            self.nodes.resize(node.index() + 1, NodePodCounts::default());
+        if self.pod_counts_by_node.len() <= node.index() {
+            self.pod_counts_by_node.resize(node.index() + 1, NodePodCounts::default());
         }
-        &mut self.nodes[node.index()]
+        &mut self.pod_counts_by_node[node.index()]
     }
 }
 
-/// The state of the DaemonSet controller.
 #[derive(Clone, Debug)]
 pub(super) struct DaemonSetController {
     apps: Vec<(AppId, DaemonSetState)>,
@@ -82,18 +81,18 @@ impl DaemonSetController {
         let PodChange { pod, old, new } = change;
         let Some(daemon) = self.state_mut(app) else { return false };
         let Some(node) = ctx.store.index_of(pod).map(NodeId) else { return false };
-        if !old.known {
-            daemon.created.remove(&node);
+        if !old.ever_observed {
+            daemon.expected_creations.remove(&node);
         }
         if !new.active {
-            daemon.deleted.retain(|other| *other != pod);
+            daemon.expected_deletions.retain(|other| *other != pod);
         }
         let count = daemon.counts_mut(node);
-        count.exist = count.exist + u16::from(new.exists) - u16::from(old.exists);
+        count.existing = count.existing + u16::from(new.exists) - u16::from(old.exists);
         count.active = count.active + u16::from(new.active) - u16::from(old.active);
         let same = (old.exists, old.active, old.healthy) == (new.exists, new.active, new.healthy);
         if !same {
-            daemon.dirty.insert(node);
+            daemon.dirty_nodes.insert(node);
         }
         !same
     }
@@ -110,9 +109,9 @@ impl DaemonSetController {
             return;
         }
         for (app, daemon) in &mut self.apps {
-            let suits = ctx.store.node_allows(ctx.spec, *app, node, manager.machines[node].pool);
+            let suits = ctx.store.node_allows_workload(ctx.spec, *app, node, manager.instances[node].pool);
             if suits && daemon.counts_mut(node).active == 0 {
-                daemon.dirty.insert(node);
+                daemon.dirty_nodes.insert(node);
                 queue.add(Key::Deployment(*app), manager, ctx);
             }
         }
@@ -128,19 +127,19 @@ impl DaemonSetController {
         ctx: &mut Ctx<'_>,
     ) {
         let (store, key) = (ctx.store, Key::Deployment(app));
-        let Some(heard) = store.deployments().at(app, manager.cursor) else { return };
+        let Some(heard) = store.deployments().at(app, manager.watch_revision) else { return };
         let of_template = |set: &&SetId| store.sets().now(**set).template == heard.template;
         let Some(newest) = heard.sets.iter().find(of_template).copied() else {
             queue.record_write_sent(key);
             return manager.write_for_queue_key(key, Change::CreateSet { app, template: heard.template }, ctx);
         };
         let Some(daemon) = self.state_mut(app) else { return };
-        if !daemon.created.is_empty() || !daemon.deleted.is_empty() {
+        if !daemon.expected_creations.is_empty() || !daemon.expected_deletions.is_empty() {
             return;
         }
         let surge = max_surge(app, ctx) > 0;
         let mut deletes = daemon.sync_nodes(app, surge, newest, queue, manager, ctx);
-        if daemon.created.is_empty() && deletes.is_empty() && is_rolling_out(heard, newest, cache) {
+        if daemon.expected_creations.is_empty() && deletes.is_empty() && is_rolling_out(heard, newest, cache) {
             let round = RolloutSnapshot::from_cache(app, newest, manager, ctx);
             deletes = if surge {
                 round.roll_with_surge(app, daemon, newest, queue, manager, ctx)
@@ -150,7 +149,7 @@ impl DaemonSetController {
         }
         deletes.truncate(BURST_REPLICAS);
         for pod in deletes {
-            daemon.deleted.push(pod);
+            daemon.expected_deletions.push(pod);
             queue.record_write_sent(key);
             manager.write_for_queue_key(key, Change::DeletePod { pod, grace: None }, ctx);
         }
@@ -159,9 +158,9 @@ impl DaemonSetController {
     /// Drops the DaemonSet's expectations after a sync with failed writes, so that the next sync recomputes the work.
     pub(super) fn clear_expectations(&mut self, app: AppId) {
         if let Some(daemon) = self.state_mut(app) {
-            daemon.deleted.clear();
-            let created = std::mem::take(&mut daemon.created);
-            daemon.dirty.extend(created);
+            daemon.expected_deletions.clear();
+            let created = std::mem::take(&mut daemon.expected_creations);
+            daemon.dirty_nodes.extend(created);
         }
     }
 }
@@ -179,20 +178,21 @@ impl DaemonSetState {
     ) -> Vec<PodId> {
         let mut surplus = Vec::new();
         let mut left = BURST_REPLICAS;
-        while let Some(node) = self.dirty.pop_first() {
-            // An operator that lets a drain evict its per-node pod does not recreate it until the node is uncordoned.
+        while let Some(node) = self.dirty_nodes.pop_first() {
+            // Some operators' per-node pods are evicted by a drain. Such a pod is not recreated until its node is
+            // uncordoned.
             if manager
                 .cached_node(node, ctx)
-                .is_none_or(|node| node.unschedulable && ctx.store.is_evicted_by_drains(app))
-                || !ctx.store.node_allows(ctx.spec, app, node, manager.machines[node].pool)
+                .is_none_or(|node| node.unschedulable && ctx.store.drains_evict_daemon_set(app))
+                || !ctx.store.node_allows_workload(ctx.spec, app, node, manager.instances[node].pool)
             {
                 continue;
             }
             let count = *self.counts_mut(node);
             // Without `maxSurge`, the old Pod object must be removed before its replacement is created.
-            let missing = if surge { count.active == 0 } else { count.exist == 0 };
+            let missing = if surge { count.active == 0 } else { count.existing == 0 };
             if missing && left == 0 {
-                self.dirty.insert(node);
+                self.dirty_nodes.insert(node);
                 break;
             }
             if missing {
@@ -214,7 +214,7 @@ impl DaemonSetState {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        self.created.insert(node);
+        self.expected_creations.insert(node);
         queue.record_write_sent(Key::Deployment(app));
         manager.write_for_queue_key(Key::Deployment(app), Change::CreatePodAt { set, index: node.0 }, ctx);
     }
@@ -227,7 +227,7 @@ fn active_pods_on<'a>(
     manager: &ControllerContext<'a>,
     ctx: &Ctx<'a>,
 ) -> impl Iterator<Item = PodId> + use<'a> {
-    let (store, cursor) = (ctx.store, manager.cursor);
+    let (store, cursor) = (ctx.store, manager.watch_revision);
     let here = move |pod: &PodId| {
         store.index_of(*pod) == Some(node.0) && store.pods().at(*pod, cursor).is_some_and(PodObject::is_live)
     };
@@ -258,7 +258,7 @@ struct RolloutSnapshot {
 impl RolloutSnapshot {
     fn from_cache(app: AppId, newest: SetId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) -> RolloutSnapshot {
         let (store, asked) = (ctx.store, &ctx.spec.apps[app]);
-        let mut pairs: IdVec<NodeId, OldAndNewPod> = manager.machines.ids().map(|_| OldAndNewPod::default()).collect();
+        let mut pairs: IdVec<NodeId, OldAndNewPod> = manager.instances.ids().map(|_| OldAndNewPod::default()).collect();
         let mut next = Time::NEVER;
         for pod in store.pods_of(app) {
             let (Some(object), Some(index)) = (manager.cached_pod(*pod, ctx), store.index_of(*pod)) else { continue };
@@ -274,18 +274,18 @@ impl RolloutSnapshot {
             if object.set == newest { pair.new = entry } else { pair.old = entry }
         }
         if next != Time::NEVER {
-            let recheck = ControllersEvent::RolloutRecheck { master: manager.master, app };
+            let recheck = ControllersEvent::RolloutRecheck { master: manager.control_plane_node, app };
             ctx.at(next, Event::Controllers(recheck));
         }
         let wanted = |node: &NodeId| {
             manager.cached_node(*node, ctx).is_some()
-                && ctx.store.node_allows(ctx.spec, app, *node, manager.machines[*node].pool)
+                && ctx.store.node_allows_workload(ctx.spec, app, *node, manager.instances[*node].pool)
         };
-        RolloutSnapshot { nodes: manager.machines.ids().filter(wanted).map(|node| (node, pairs[node])).collect() }
+        RolloutSnapshot { nodes: manager.instances.ids().filter(wanted).map(|node| (node, pairs[node])).collect() }
     }
 
-    fn resolve_limit(&self, bound: crate::base::IntOrPercent) -> usize {
-        bound.of_rounding_up(self.nodes.len() as u32) as usize
+    fn resolve_against_node_count(&self, limit: crate::base::IntOrPercent) -> usize {
+        limit.of_rounding_up(self.nodes.len() as u32) as usize
     }
 
     /// Rolling update without `maxSurge`: returns all unavailable old pods for deletion, plus as many available ones as
@@ -295,7 +295,7 @@ impl RolloutSnapshot {
         if rollout.kind == RolloutKind::OnDelete {
             return Vec::new();
         }
-        let most = self.resolve_limit(rollout.max_unavailable);
+        let most = self.resolve_against_node_count(rollout.max_unavailable);
         let (mut unavailable, mut broken, mut candidates) = (0, Vec::new(), Vec::new());
         for (_, pair) in &self.nodes {
             match (pair.old, pair.new) {
@@ -328,7 +328,7 @@ impl RolloutSnapshot {
         if rollout.kind == RolloutKind::OnDelete {
             return Vec::new();
         }
-        let most = self.resolve_limit(rollout.max_surge);
+        let most = self.resolve_against_node_count(rollout.max_surge);
         let (mut surging, mut creates, mut candidates, mut deletes) = (0, Vec::new(), Vec::new(), Vec::new());
         for (node, pair) in &self.nodes {
             match (pair.old, pair.new) {

@@ -14,47 +14,50 @@ use crate::world::messages::event::Event;
 use crate::world::spec::{AppSpec, Keeper, RolloutKind, RolloutSpec};
 use crate::world::store::Change;
 
-/// The state of the Deployment controller.
 #[derive(Clone, Debug, Default)]
 pub(super) struct DeploymentController {
     /// For each workload, the replica count that its ReplicaSets were last scaled for (annotation `desired-replicas`).
-    scaled_for: Vec<Option<u32>>,
+    last_desired_replicas: Vec<Option<u32>>,
 }
 
 /// A Deployment's observed spec and its ReplicaSets, oldest first, each as (id, template, `spec.replicas`).
 struct ObservedDeployment {
     replicas: u32,
-    template: u32,
-    sets: Vec<(SetId, u32, u32)>,
+    template_revision: u32,
+    replica_sets: Vec<(SetId, u32, u32)>,
 }
 
 impl ObservedDeployment {
     fn from_cache(app: AppId, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Option<ObservedDeployment> {
-        let deployment = ctx.store.deployments().at(app, manager.cursor)?;
+        let deployment = ctx.store.deployments().at(app, manager.watch_revision)?;
         let read = |set: &SetId| {
-            let object = ctx.store.sets().at(*set, manager.cursor)?;
+            let object = ctx.store.sets().at(*set, manager.watch_revision)?;
             Some((*set, object.template, object.replicas))
         };
         let sets = deployment.sets.iter().filter_map(read).collect();
-        Some(ObservedDeployment { replicas: deployment.replicas, template: deployment.template, sets })
+        Some(ObservedDeployment {
+            replicas: deployment.replicas,
+            template_revision: deployment.template,
+            replica_sets: sets,
+        })
     }
 }
 
 /// Whether the Deployment controller manages this workload. False for Jobs, bare pods and workloads managed by a
 /// progressive delivery tool.
-fn manages_workload(app: &AppSpec) -> bool {
+fn is_managed_by_deployment_controller(app: &AppSpec) -> bool {
     !app.delivered && app.keeper == Keeper::Controller
 }
 
 /// Whether the Deployment's ReplicaSets are not yet at their final sizes. Pod changes matter to the controller only
 /// then.
 pub(super) fn is_rolling_out(app: AppId, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> bool {
-    if !manages_workload(&ctx.spec.apps[app]) {
+    if !is_managed_by_deployment_controller(&ctx.spec.apps[app]) {
         return false;
     }
-    let Some(deployment) = ctx.store.deployments().at(app, manager.cursor) else { return false };
+    let Some(deployment) = ctx.store.deployments().at(app, manager.watch_revision) else { return false };
     let replicas_of = |set: &SetId| {
-        let object = ctx.store.sets().at(*set, manager.cursor)?;
+        let object = ctx.store.sets().at(*set, manager.watch_revision)?;
         Some((object.template == deployment.template, object.replicas))
     };
     let mut complete = false;
@@ -79,7 +82,7 @@ impl DeploymentController {
         ctx: &mut Ctx<'_>,
     ) {
         let key = Key::Deployment(app);
-        if !manages_workload(&ctx.spec.apps[app]) {
+        if !is_managed_by_deployment_controller(&ctx.spec.apps[app]) {
             return;
         }
         let Some(heard) = ObservedDeployment::from_cache(app, manager, ctx) else { return };
@@ -88,20 +91,20 @@ impl DeploymentController {
         {
             return;
         }
-        if !heard.sets.iter().any(|(_, template, _)| *template == heard.template) {
+        if !heard.replica_sets.iter().any(|(_, template, _)| *template == heard.template_revision) {
             queue.record_write_sent(key);
-            return manager.write_for_queue_key(key, Change::CreateSet { app, template: heard.template }, ctx);
+            return manager.write_for_queue_key(key, Change::CreateSet { app, template: heard.template_revision }, ctx);
         }
         let (surge, unavailable) = rolling::resolve_surge_and_unavailable(&ctx.spec.apps[app].rollout, heard.replicas);
         if let Some(targets) = self.proportional_sizes(app, &heard, &ctx.spec.apps[app].rollout) {
-            return scale_replica_sets(key, &heard.sets, &targets, queue, manager, ctx);
+            return scale_replica_sets(key, &heard.replica_sets, &targets, queue, manager, ctx);
         }
         let mut old = Vec::new();
         let mut new = None;
-        for (set, template, spec) in &heard.sets {
+        for (set, template, spec) in &heard.replica_sets {
             let part =
-                ReplicaCounts { spec: *spec, available: self.available_replicas(app, *set, cache, manager, ctx) };
-            if *template == heard.template {
+                ReplicaCounts { desired: *spec, available: self.available_replicas(app, *set, cache, manager, ctx) };
+            if *template == heard.template_revision {
                 new = Some((*set, part));
             } else {
                 old.push((*set, part));
@@ -110,12 +113,12 @@ impl DeploymentController {
         let Some((new_set, new)) = new else { return };
         let parts: Vec<ReplicaCounts> = old.iter().map(|(_, part)| *part).collect();
         match rolling::next_rollout_step(heard.replicas, surge, unavailable, new, &parts) {
-            RolloutStep::New(replicas) => {
+            RolloutStep::ScaleNew(replicas) => {
                 queue.record_write_sent(key);
                 manager.write_for_queue_key(key, Change::ScaleSet { set: new_set, replicas }, ctx);
             }
-            RolloutStep::Old(targets) => {
-                let sets: Vec<_> = old.iter().map(|(set, part)| (*set, 0, part.spec)).collect();
+            RolloutStep::ScaleOld(targets) => {
+                let sets: Vec<_> = old.iter().map(|(set, part)| (*set, 0, part.desired)).collect();
                 scale_replica_sets(key, &sets, &targets, queue, manager, ctx);
             }
             RolloutStep::Wait => {}
@@ -130,11 +133,11 @@ impl DeploymentController {
         deployment: &ObservedDeployment,
         rollout: &RolloutSpec,
     ) -> Option<Vec<u32>> {
-        if self.scaled_for.len() <= app.index() {
-            self.scaled_for.resize(app.index() + 1, None);
+        if self.last_desired_replicas.len() <= app.index() {
+            self.last_desired_replicas.resize(app.index() + 1, None);
         }
-        let was = self.scaled_for[app.index()].replace(deployment.replicas)?;
-        let specs: Vec<u32> = deployment.sets.iter().map(|(_, _, replicas)| *replicas).collect();
+        let was = self.last_desired_replicas[app.index()].replace(deployment.replicas)?;
+        let specs: Vec<u32> = deployment.replica_sets.iter().map(|(_, _, replicas)| *replicas).collect();
         let active = specs.iter().filter(|replicas| **replicas > 0).count();
         if was == deployment.replicas || active < 2 {
             return None;
@@ -173,7 +176,7 @@ impl DeploymentController {
             }
         }
         if next != Time::NEVER {
-            let recheck = super::ControllersEvent::RolloutRecheck { master: manager.master, app };
+            let recheck = super::ControllersEvent::RolloutRecheck { master: manager.control_plane_node, app };
             ctx.at(next, Event::Controllers(recheck));
         }
         available
@@ -189,8 +192,12 @@ fn scale_down_for_recreate(
     manager: &ControllerContext<'_>,
     ctx: &mut Ctx<'_>,
 ) -> bool {
-    let old: Vec<_> =
-        deployment.sets.iter().filter(|(_, template, _)| *template != deployment.template).copied().collect();
+    let old: Vec<_> = deployment
+        .replica_sets
+        .iter()
+        .filter(|(_, template, _)| *template != deployment.template_revision)
+        .copied()
+        .collect();
     if old.iter().any(|(_, _, replicas)| *replicas > 0) {
         scale_replica_sets(Key::Deployment(app), &old, &vec![0; old.len()], queue, manager, ctx);
         return true;

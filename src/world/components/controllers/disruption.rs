@@ -25,7 +25,7 @@ pub(super) struct PdbCounts {
     /// Number of pods that the PDB selects, including terminating ones.
     pub(super) pods: u32,
     /// Sum of `spec.replicas` of the workloads that have a pod selected by the PDB.
-    pub(super) scale: u32,
+    pub(super) expected_replicas: u32,
     /// Number of selected pods that are Ready, not terminating and not granted an eviction.
     pub(super) healthy: u32,
 }
@@ -33,12 +33,13 @@ pub(super) struct PdbCounts {
 /// Computes a PDB's status as (`expectedPods`, `desiredHealthy`, `disruptionsAllowed`).
 pub(super) fn compute_pdb_status(rule: BudgetRule, counts: PdbCounts) -> (u32, u32, u32) {
     let (expected, desired) = match rule {
-        BudgetRule::MaxUnavailable(most) => {
-            (counts.scale, counts.scale.saturating_sub(most.of_rounding_up(counts.scale)))
-        }
+        BudgetRule::MaxUnavailable(most) => (
+            counts.expected_replicas,
+            counts.expected_replicas.saturating_sub(most.of_rounding_up(counts.expected_replicas)),
+        ),
         BudgetRule::MinAvailable(IntOrPercent::Int(least)) => (counts.pods, least),
         BudgetRule::MinAvailable(least @ IntOrPercent::Percent(_)) => {
-            (counts.scale, least.of_rounding_up(counts.scale))
+            (counts.expected_replicas, least.of_rounding_up(counts.expected_replicas))
         }
     };
     let allowed = if expected == 0 { 0 } else { counts.healthy.saturating_sub(desired) };
@@ -47,13 +48,13 @@ pub(super) fn compute_pdb_status(rule: BudgetRule, counts: PdbCounts) -> (u32, u
 
 /// Returns the PDB's status as computed from the cache, and when its earliest `disruptedPods` entry expires.
 pub(super) fn desired_pdb_status(
-    budget: BudgetId,
+    pdb_id: BudgetId,
     cache: &PodCache,
     manager: &ControllerContext<'_>,
     ctx: &Ctx<'_>,
 ) -> Option<(BudgetObject, Option<Time>)> {
-    let asked = ctx.spec.budgets.get(budget.index())?;
-    let known = ctx.store.budgets().at(budget, manager.cursor)?;
+    let asked = ctx.spec.budgets.get(pdb_id.index())?;
+    let known = ctx.store.budgets().at(pdb_id, manager.watch_revision)?;
     let mut census = count_pdb_pods(asked, cache, manager, ctx);
     let mut disrupted: Vec<Disrupted> = Vec::new();
     for entry in &known.disrupted {
@@ -90,53 +91,56 @@ fn count_pdb_pods(pdb: &BudgetSpec, cache: &PodCache, manager: &ControllerContex
         census.healthy += count.healthy;
         // Pods without a controller do not add to the expected scale (`getExpectedScale`, unmanagedPods).
         if count.total > 0 && ctx.spec.apps[*app].keeper != Keeper::Nobody {
-            census.scale +=
-                ctx.store.deployments().at(*app, manager.cursor).map_or(0, |deployment| deployment.replicas);
+            census.expected_replicas +=
+                ctx.store.deployments().at(*app, manager.watch_revision).map_or(0, |deployment| deployment.replicas);
         }
     }
     census
 }
 
 /// Queues the PodDisruptionBudget if its status is out of date.
-pub(super) fn enqueue_if_stale(
-    budget: BudgetId,
+pub(super) fn enqueue_pdb_if_stale(
+    pdb_id: BudgetId,
     cache: &PodCache,
     queue: &mut Workqueue,
     manager: &ControllerContext<'_>,
     ctx: &mut Ctx<'_>,
 ) {
-    if queue.is_queued_or_dirty(Key::Budget(budget)) {
+    if queue.is_queued_or_dirty(Key::Budget(pdb_id)) {
         return;
     }
-    let Some((status, _)) = desired_pdb_status(budget, cache, manager, ctx) else { return };
-    if ctx.store.budgets().at(budget, manager.cursor) != Some(&status) {
-        queue.add(Key::Budget(budget), manager, ctx);
+    let Some((status, _)) = desired_pdb_status(pdb_id, cache, manager, ctx) else { return };
+    if ctx.store.budgets().at(pdb_id, manager.watch_revision) != Some(&status) {
+        queue.add(Key::Budget(pdb_id), manager, ctx);
     }
 }
 
 /// Runs one sync of a PodDisruptionBudget, and writes its status if it has changed.
-pub(super) fn reconcile(
-    budget: BudgetId,
+pub(super) fn reconcile_pdb(
+    pdb_id: BudgetId,
     cache: &PodCache,
     queue: &mut Workqueue,
     manager: &ControllerContext<'_>,
     ctx: &mut Ctx<'_>,
 ) {
-    let Some((status, recheck)) = desired_pdb_status(budget, cache, manager, ctx) else { return };
+    let Some((status, recheck)) = desired_pdb_status(pdb_id, cache, manager, ctx) else { return };
     if let Some(at) = recheck {
         let at = at + Span::nanos(1);
-        ctx.at(at, Event::Controllers(ControllersEvent::BudgetRecheck { master: manager.master, budget }));
+        ctx.at(
+            at,
+            Event::Controllers(ControllersEvent::BudgetRecheck { master: manager.control_plane_node, budget: pdb_id }),
+        );
     }
-    if ctx.store.budgets().at(budget, manager.cursor) == Some(&status) {
+    if ctx.store.budgets().at(pdb_id, manager.watch_revision) == Some(&status) {
         return;
     }
-    let since = ctx.store.budgets().since(budget);
+    let since = ctx.store.budgets().since(pdb_id);
     // The write fails with a conflict if the PDB has changed since the revision that the controller read.
-    let known = if since <= manager.cursor { since } else { manager.cursor };
+    let known = if since <= manager.watch_revision { since } else { manager.watch_revision };
     let BudgetObject { allowed, healthy, desired, expected, disrupted } = status;
-    let change = Change::BudgetStatus { budget, allowed, healthy, desired, expected, disrupted, known };
-    queue.record_write_sent(Key::Budget(budget));
-    manager.write_for_queue_key(Key::Budget(budget), change, ctx);
+    let change = Change::BudgetStatus { budget: pdb_id, allowed, healthy, desired, expected, disrupted, known };
+    queue.record_write_sent(Key::Budget(pdb_id));
+    manager.write_for_queue_key(Key::Budget(pdb_id), change, ctx);
 }
 
 #[cfg(test)]
@@ -172,7 +176,7 @@ mod tests {
                                 BudgetRule::MinAvailable(IntOrPercent::Percent(p)),
                                 BudgetRule::MaxUnavailable(IntOrPercent::Percent(p)),
                             ] {
-                                let census = PdbCounts { pods, scale, healthy };
+                                let census = PdbCounts { pods, expected_replicas: scale, healthy };
                                 let want = reference_pdb_status(rule, pods, scale, healthy);
                                 assert_eq!(compute_pdb_status(rule, census), want, "{rule:?} {census:?}");
                                 cases += 1;
@@ -189,7 +193,7 @@ mod tests {
     fn pdb_status_matches_the_examples_in_the_kubernetes_docs() {
         // Examples from kubernetes.io, "Specifying a Disruption Budget": with 7 pods, `minAvailable` 50% keeps 4, and
         // `maxUnavailable` 30% allows 3 disruptions.
-        let census = |healthy| PdbCounts { pods: 7, scale: 7, healthy };
+        let census = |healthy| PdbCounts { pods: 7, expected_replicas: 7, healthy };
         assert_eq!(compute_pdb_status(BudgetRule::MinAvailable(IntOrPercent::Percent(50)), census(7)), (7, 4, 3));
         assert_eq!(compute_pdb_status(BudgetRule::MaxUnavailable(IntOrPercent::Percent(30)), census(7)), (7, 4, 3));
         assert_eq!(compute_pdb_status(BudgetRule::MinAvailable(IntOrPercent::Int(7)), census(7)), (7, 7, 0));

@@ -19,12 +19,12 @@ struct PendingSliceChanges {
     /// Pods whose endpoint may need to be updated in the next sync.
     changed: Vec<PodId>,
     /// Pods included in the EndpointSlice write that is in flight.
-    under_way: Vec<PodId>,
+    in_flight: Vec<PodId>,
 }
 
 /// Returns the state that the pod should have in the EndpointSlice, which is absent if the Service does not select it.
 fn desired_endpoint(id: PodId, pod: &PodObject, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Endpoint {
-    let selected = ctx.store.routes().at(pod.app, manager.cursor).and_then(|route| route.selected);
+    let selected = ctx.store.routes().at(pod.app, manager.watch_revision).and_then(|route| route.selected);
     if selected.is_some_and(|set| set != pod.set) || !ctx.store.matches_service_role(pod.app, id) {
         Endpoint::Absent
     } else {
@@ -32,7 +32,6 @@ fn desired_endpoint(id: PodId, pod: &PodObject, manager: &ControllerContext<'_>,
     }
 }
 
-/// The state of the EndpointSlice controller.
 #[derive(Clone, Debug)]
 pub(super) struct EndpointSliceController {
     apps: IdVec<AppId, PendingSliceChanges>,
@@ -77,7 +76,7 @@ impl EndpointSliceController {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        let Some(object) = ctx.store.pods().at(pod, manager.cursor) else { return };
+        let Some(object) = ctx.store.pods().at(pod, manager.watch_revision) else { return };
         let (app, endpoint) = (object.app, desired_endpoint(pod, &object, manager, ctx));
         self.enqueue_if_changed(app, pod, endpoint, queue, manager, ctx);
     }
@@ -95,7 +94,7 @@ impl EndpointSliceController {
     ) {
         let stale = *self.last_written_endpoint_mut(pod) != endpoint;
         let slices = &mut self.apps[app];
-        if stale || slices.under_way.contains(&pod) {
+        if stale || slices.in_flight.contains(&pod) {
             slices.changed.push(pod);
             queue.add(Key::Endpoints(app), manager, ctx);
         }
@@ -114,7 +113,7 @@ impl EndpointSliceController {
         changed.dedup();
         let mut pods = Vec::new();
         for pod in changed.drain(..) {
-            let object = ctx.store.pods().at(pod, manager.cursor);
+            let object = ctx.store.pods().at(pod, manager.watch_revision);
             let wanted = object.map_or(Endpoint::Absent, |object| desired_endpoint(pod, &object, manager, ctx));
             let written = self.last_written_endpoint_mut(pod);
             if *written != wanted {
@@ -126,8 +125,8 @@ impl EndpointSliceController {
         if pods.is_empty() {
             return;
         }
-        self.apps[app].under_way.clear();
-        self.apps[app].under_way.extend(pods.iter().map(|(pod, _)| *pod));
+        self.apps[app].in_flight.clear();
+        self.apps[app].in_flight.extend(pods.iter().map(|(pod, _)| *pod));
         queue.record_write_sent(Key::Endpoints(app));
         manager.write_for_queue_key(Key::Endpoints(app), Change::Endpoints { app, pods }, ctx);
     }
@@ -144,8 +143,8 @@ impl EndpointSliceController {
         manager: &ControllerContext<'_>,
         ctx: &Ctx<'_>,
     ) {
-        let mut under_way = std::mem::take(&mut self.apps[app].under_way);
-        let heard = |pod: PodId| ctx.store.pods().endpoint_at(pod, manager.cursor);
+        let mut under_way = std::mem::take(&mut self.apps[app].in_flight);
+        let heard = |pod: PodId| ctx.store.pods().endpoint_at(pod, manager.watch_revision);
         if outcome.failed {
             for pod in under_way {
                 *self.last_written_endpoint_mut(pod) = heard(pod);
@@ -159,7 +158,7 @@ impl EndpointSliceController {
             && outcome.dirty
             && under_way.iter().any(|pod| heard(*pod) != *self.last_written_endpoint_mut(*pod));
         under_way.clear();
-        self.apps[app].under_way = under_way;
+        self.apps[app].in_flight = under_way;
     }
 
     fn last_written_endpoint_mut(&mut self, pod: PodId) -> &mut Endpoint {

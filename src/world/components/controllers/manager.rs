@@ -32,23 +32,23 @@ const LONGEST_TIMER_PERIOD: Span = Span::secs(20);
 /// The state of a controller manager process while it is the leader.
 #[derive(Clone, Debug)]
 pub(super) struct ControllerManager {
-    master: MasterId,
+    control_plane_node: MasterId,
     client: ClientId,
     incarnation: u32,
     version: Version,
-    cursor: Revision,
+    watch_revision: Revision,
     /// Whether the informer caches are synced, so that the controllers are running.
-    filled: bool,
+    controllers_started: bool,
     /// Whether the sampled informer cache sync time has passed. The controllers also need a connected watch to start.
-    synced: bool,
+    cache_sync_time_elapsed: bool,
     cache: PodCache,
     /// Nodes last observed to exist and be in service. Their pods are skipped by the check for orphaned pods.
-    homes: IdSet<NodeId>,
+    in_service_nodes: IdSet<NodeId>,
     queue: Workqueue,
     deployments: DeploymentController,
     progress: ProgressTracker,
-    daemons: DaemonSetController,
-    sets: ReplicaSetController,
+    daemon_sets: DaemonSetController,
+    replica_sets: ReplicaSetController,
     endpoints: EndpointSliceController,
     pub(super) nodes: NodeLifecycle,
     taints: TaintEviction,
@@ -63,12 +63,12 @@ pub(super) struct ControllerManager {
 macro_rules! controller_context {
     ($manager:expr, $machines:expr) => {
         ControllerContext {
-            master: $manager.master,
+            control_plane_node: $manager.control_plane_node,
             client: $manager.client,
             incarnation: $manager.incarnation,
             version: $manager.version,
-            cursor: $manager.cursor,
-            machines: $machines,
+            watch_revision: $manager.watch_revision,
+            instances: $machines,
         }
     };
 }
@@ -82,20 +82,20 @@ impl ControllerManager {
         let within = |period: Span| Time::from_nanos(phase.as_nanos() % period.as_nanos().max(1));
         let monitor = within(ctx.spec.control_plane.controllers.node_monitor_period);
         ControllerManager {
-            master,
+            control_plane_node: master,
             client,
             incarnation: election.incarnation(master),
             version,
-            cursor: Revision(0),
-            filled: false,
-            synced: false,
+            watch_revision: Revision(0),
+            controllers_started: false,
+            cache_sync_time_elapsed: false,
             cache: PodCache::new(apps),
-            homes: IdSet::default(),
+            in_service_nodes: IdSet::default(),
             queue: Workqueue::new(ctx.spec),
             deployments: DeploymentController::default(),
             progress: ProgressTracker::default(),
-            daemons: DaemonSetController::new(ctx),
-            sets: ReplicaSetController::default(),
+            daemon_sets: DaemonSetController::new(ctx),
+            replica_sets: ReplicaSetController::default(),
             endpoints: EndpointSliceController::new(apps),
             nodes: NodeLifecycle::new(monitor, &Behaviour::of(version)),
             taints: TaintEviction::default(),
@@ -107,41 +107,41 @@ impl ControllerManager {
     }
 
     /// Sets up the leader at the start of a run, with synced caches and empty work queues.
-    pub(super) fn start_synced(&mut self, machines: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
-        self.cursor = ctx.store.revision();
-        (self.synced, self.filled) = (true, true);
-        self.fill_caches(Time::ZERO, machines, ctx);
+    pub(super) fn start_synced(&mut self, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
+        self.watch_revision = ctx.store.revision();
+        (self.cache_sync_time_elapsed, self.controllers_started) = (true, true);
+        self.fill_caches(Time::ZERO, instances, ctx);
     }
 
     /// Starts a new leader's controllers once the cache sync time has passed and its watch is connected. The leader
     /// resets the grace period of all nodes and checks every object once.
-    pub(super) fn try_start_controllers(&mut self, machines: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
-        if self.filled || !self.synced || !ctx.watches.is_connected(self.client) {
+    pub(super) fn try_start_controllers(&mut self, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
+        if self.controllers_started || !self.cache_sync_time_elapsed || !ctx.watches.is_connected(self.client) {
             return;
         }
-        self.filled = true;
-        self.cursor = ctx.cursor(self.client);
+        self.controllers_started = true;
+        self.watch_revision = ctx.cursor(self.client);
         let phase = ctx.now;
         self.nodes = NodeLifecycle::new(phase, &Behaviour::of(self.version));
         (self.gc, self.cloud) = (PodGc::new(phase), CloudNodeLifecycle::new(phase));
-        self.fill_caches(phase, machines, ctx);
-        self.check_all_objects(machines, ctx);
+        self.fill_caches(phase, instances, ctx);
+        self.check_all_objects(instances, ctx);
     }
 
-    fn fill_caches(&mut self, grace_start: Time, machines: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
-        let manager = controller_context!(self, machines);
+    fn fill_caches(&mut self, grace_start: Time, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
+        let manager = controller_context!(self, instances);
         for pod in ctx.store.pods().ids() {
-            if let Some(object) = ctx.store.pods().at(pod, manager.cursor) {
+            if let Some(object) = ctx.store.pods().at(pod, manager.watch_revision) {
                 let change = self.cache.update_pod(pod, &object);
-                if !self.daemons.is_empty() {
-                    self.daemons.on_pod_changed(object.app, change, ctx);
+                if !self.daemon_sets.is_empty() {
+                    self.daemon_sets.on_pod_changed(object.app, change, ctx);
                 }
-                let endpoint = ctx.store.pods().endpoint_at(pod, manager.cursor);
+                let endpoint = ctx.store.pods().endpoint_at(pod, manager.watch_revision);
                 self.endpoints.record_listed_endpoint(pod, endpoint);
             }
         }
-        for node in machines.ids() {
-            self.homes.set_membership(node, manager.is_node_in_service(node, ctx));
+        for node in instances.ids() {
+            self.in_service_nodes.set_membership(node, manager.is_node_in_service(node, ctx));
             self.nodes.init_node(node, grace_start, &manager, ctx);
         }
         self.autoscaling.schedule_first_syncs(&manager, ctx);
@@ -152,13 +152,13 @@ impl ControllerManager {
         }
     }
 
-    fn check_all_objects(&mut self, machines: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
-        let manager = controller_context!(self, machines);
+    fn check_all_objects(&mut self, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
+        let manager = controller_context!(self, instances);
         for app in ctx.spec.apps.ids() {
             self.queue.add(Key::Deployment(app), &manager, ctx);
         }
         for set in ctx.store.sets().ids() {
-            self.sets.enqueue_if_needed(set, &self.cache, &mut self.queue, &manager, ctx);
+            self.replica_sets.enqueue_if_needed(set, &self.cache, &mut self.queue, &manager, ctx);
         }
         for budget in (0..ctx.spec.budgets.len()).map(BudgetId::from_index) {
             self.queue.add(Key::Budget(budget), &manager, ctx);
@@ -169,10 +169,10 @@ impl ControllerManager {
         for volume in (0..ctx.store.volumes()).map(VolumeId::from_index) {
             self.volumes.reconcile(volume, &manager, ctx);
         }
-        for node in machines.ids() {
-            self.on_node_changed(node, machines, ctx);
+        for node in instances.ids() {
+            self.on_node_changed(node, instances, ctx);
         }
-        self.nodes.schedule_check_from(ctx.now, &controller_context!(self, machines), ctx);
+        self.nodes.schedule_check_from(ctx.now, &controller_context!(self, instances), ctx);
     }
 
     /// Processes the watch events between revisions `from` and `to`, or relists if they are no longer available.
@@ -180,42 +180,42 @@ impl ControllerManager {
         &mut self,
         from: Revision,
         to: Revision,
-        machines: &IdVec<NodeId, InstanceInfo>,
+        instances: &IdVec<NodeId, InstanceInfo>,
         ctx: &mut Ctx<'_>,
     ) {
-        if !self.filled {
-            return self.try_start_controllers(machines, ctx);
+        if !self.controllers_started {
+            return self.try_start_controllers(instances, ctx);
         }
         let store = ctx.store;
-        let Some(touched) = store.touched(from, to) else { return self.relist(to, machines, ctx) };
-        self.cursor = to;
+        let Some(touched) = store.touched(from, to) else { return self.relist(to, instances, ctx) };
+        self.watch_revision = to;
         for touched in touched {
-            self.on_object_changed(touched, machines, ctx);
+            self.on_object_changed(touched, instances, ctx);
         }
     }
 
     /// Relists all objects at revision `at` and processes every difference from the cache.
-    pub(super) fn relist(&mut self, at: Revision, machines: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
-        if !self.filled {
-            return self.try_start_controllers(machines, ctx);
+    pub(super) fn relist(&mut self, at: Revision, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
+        if !self.controllers_started {
+            return self.try_start_controllers(instances, ctx);
         }
-        self.cursor = at;
+        self.watch_revision = at;
         for pod in ctx.store.pods().ids() {
-            self.on_pod_changed(pod, machines, ctx);
+            self.on_pod_changed(pod, instances, ctx);
         }
-        self.check_all_objects(machines, ctx);
+        self.check_all_objects(instances, ctx);
     }
 
-    fn on_object_changed(&mut self, touched: Touched, machines: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
-        let manager = controller_context!(self, machines);
+    fn on_object_changed(&mut self, touched: Touched, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
+        let manager = controller_context!(self, instances);
         match touched {
-            Touched::Pod(pod) => self.on_pod_changed(pod, machines, ctx),
-            Touched::Node(node) => self.on_node_changed(node, machines, ctx),
+            Touched::Pod(pod) => self.on_pod_changed(pod, instances, ctx),
+            Touched::Node(node) => self.on_node_changed(node, instances, ctx),
             Touched::Budget(budget) => {
-                disruption::enqueue_if_stale(budget, &self.cache, &mut self.queue, &manager, ctx)
+                disruption::enqueue_pdb_if_stale(budget, &self.cache, &mut self.queue, &manager, ctx)
             }
             Touched::Set(set) => {
-                self.sets.enqueue_if_needed(set, &self.cache, &mut self.queue, &manager, ctx);
+                self.replica_sets.enqueue_if_needed(set, &self.cache, &mut self.queue, &manager, ctx);
                 let app = ctx.store.sets().now(set).app;
                 self.on_rollout_changed(app, &manager, ctx);
             }
@@ -243,13 +243,14 @@ impl ControllerManager {
         }
     }
 
-    fn on_pod_changed(&mut self, pod: PodId, machines: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
-        let manager = controller_context!(self, machines);
-        let Some(object) = ctx.store.pods().at(pod, manager.cursor) else { return };
+    fn on_pod_changed(&mut self, pod: PodId, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
+        let manager = controller_context!(self, instances);
+        let Some(object) = ctx.store.pods().at(pod, manager.watch_revision) else { return };
         let change = self.cache.update_pod(pod, &object);
         let (old, new) = (change.old, change.new);
-        let homeless =
-            object.node.filter(|node| !self.homes.contains(*node) && !manager.is_node_in_service(*node, ctx));
+        let homeless = object
+            .node
+            .filter(|node| !self.in_service_nodes.contains(*node) && !manager.is_node_in_service(*node, ctx));
         let (app, set) = (object.app, object.set);
         if let Some(node) = homeless {
             self.gc.schedule_or_cancel_collection(node, &manager, ctx);
@@ -264,11 +265,11 @@ impl ControllerManager {
             self.endpoints.on_pod_changed(pod, &mut self.queue, &manager, ctx);
         }
         if old.active != new.active {
-            self.sets.on_pod_changed(set, change, &self.cache, &mut self.queue, &manager, ctx);
+            self.replica_sets.on_pod_changed(set, change, &self.cache, &mut self.queue, &manager, ctx);
         }
         if (old.exists, old.healthy) != (new.exists, new.healthy) {
             for budget in ctx.store.budgets_of(app) {
-                disruption::enqueue_if_stale(*budget, &self.cache, &mut self.queue, &manager, ctx);
+                disruption::enqueue_pdb_if_stale(*budget, &self.cache, &mut self.queue, &manager, ctx);
             }
         }
         if (old.active, old.healthy) != (new.active, new.healthy) {
@@ -283,19 +284,19 @@ impl ControllerManager {
             WorkloadKind::Deployment => {}
             WorkloadKind::StatefulSet { .. } => self.on_rollout_changed(app, &manager, ctx),
             WorkloadKind::DaemonSet { .. } => {
-                if self.daemons.on_pod_changed(app, change, ctx) {
+                if self.daemon_sets.on_pod_changed(app, change, ctx) {
                     self.on_rollout_changed(app, &manager, ctx);
                 }
             }
         }
     }
 
-    fn on_node_changed(&mut self, node: NodeId, machines: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
-        let manager = controller_context!(self, machines);
-        self.homes.set_membership(node, manager.is_node_in_service(node, ctx));
+    fn on_node_changed(&mut self, node: NodeId, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
+        let manager = controller_context!(self, instances);
+        self.in_service_nodes.set_membership(node, manager.is_node_in_service(node, ctx));
         self.nodes.on_node_changed(node, &mut self.queue, &manager, ctx);
         self.taints.on_node_changed(node, &manager, ctx);
-        self.daemons.on_node_changed(node, &mut self.queue, &manager, ctx);
+        self.daemon_sets.on_node_changed(node, &mut self.queue, &manager, ctx);
         self.gc.schedule_or_cancel_collection(node, &manager, ctx);
         self.cloud.schedule_check(node, ctx.now, &manager, ctx);
     }
@@ -304,22 +305,22 @@ impl ControllerManager {
     pub(super) fn on_heartbeat_stopped(
         &mut self,
         node: NodeId,
-        machines: &IdVec<NodeId, InstanceInfo>,
+        instances: &IdVec<NodeId, InstanceInfo>,
         ctx: &mut Ctx<'_>,
     ) {
-        if self.filled {
-            self.nodes.on_heartbeat_stopped(node, &controller_context!(self, machines), ctx);
+        if self.controllers_started {
+            self.nodes.on_heartbeat_stopped(node, &controller_context!(self, instances), ctx);
         }
     }
     /// Tells the cloud node lifecycle controller that a node's instance was removed.
     pub(super) fn on_instance_removed(
         &mut self,
         node: NodeId,
-        machines: &IdVec<NodeId, InstanceInfo>,
+        instances: &IdVec<NodeId, InstanceInfo>,
         ctx: &mut Ctx<'_>,
     ) {
-        if self.filled {
-            self.cloud.schedule_check(node, ctx.now, &controller_context!(self, machines), ctx);
+        if self.controllers_started {
+            self.cloud.schedule_check(node, ctx.now, &controller_context!(self, instances), ctx);
         }
     }
 
@@ -327,35 +328,35 @@ impl ControllerManager {
     pub(super) fn resume_volume_detaches(
         &mut self,
         node: NodeId,
-        machines: &IdVec<NodeId, InstanceInfo>,
+        instances: &IdVec<NodeId, InstanceInfo>,
         ctx: &mut Ctx<'_>,
     ) {
-        self.volumes.resume_detaches(node, &controller_context!(self, machines), ctx);
+        self.volumes.resume_detaches(node, &controller_context!(self, instances), ctx);
     }
 
     /// Schedules the node lifecycle controller's next health check. For tests.
     #[cfg(test)]
-    pub(super) fn schedule_node_health_check(&mut self, machines: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
-        self.nodes.schedule_check_from(ctx.now, &controller_context!(self, machines), ctx);
+    pub(super) fn schedule_node_health_check(&mut self, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
+        self.nodes.schedule_check_from(ctx.now, &controller_context!(self, instances), ctx);
     }
 
     /// Dispatches a scheduled event to the controller that it belongs to.
     pub(super) fn handle_event(
         &mut self,
         event: ControllersEvent,
-        machines: &IdVec<NodeId, InstanceInfo>,
+        instances: &IdVec<NodeId, InstanceInfo>,
         ctx: &mut Ctx<'_>,
     ) {
         if let ControllersEvent::CachesFilled { incarnation, .. } = event
             && incarnation == self.incarnation
         {
-            self.synced = true;
-            return self.try_start_controllers(machines, ctx);
+            self.cache_sync_time_elapsed = true;
+            return self.try_start_controllers(instances, ctx);
         }
-        if !self.filled {
+        if !self.controllers_started {
             return;
         }
-        let manager = controller_context!(self, machines);
+        let manager = controller_context!(self, instances);
         match event {
             ControllersEvent::Reconcile { key, .. } => {
                 if self.queue.try_start_sync(key, ctx) {
@@ -365,15 +366,15 @@ impl ControllerManager {
             }
             ControllersEvent::RolloutRecheck { app, .. } => self.on_rollout_changed(app, &manager, ctx),
             ControllersEvent::JobGoesOn { set, .. } => {
-                self.sets.enqueue_if_needed(set, &self.cache, &mut self.queue, &manager, ctx)
+                self.replica_sets.enqueue_if_needed(set, &self.cache, &mut self.queue, &manager, ctx)
             }
             ControllersEvent::ProgressDeadline { app, .. } => {
                 if let Some(change) = self.progress.check_deadline(app, &self.cache, &manager, ctx) {
-                    progress::write_stalled_condition(app, change, &mut self.queue, &manager, ctx);
+                    progress::write_progress_deadline_exceeded(app, change, &mut self.queue, &manager, ctx);
                 }
             }
             ControllersEvent::BudgetRecheck { budget, .. } => {
-                disruption::enqueue_if_stale(budget, &self.cache, &mut self.queue, &manager, ctx);
+                disruption::enqueue_pdb_if_stale(budget, &self.cache, &mut self.queue, &manager, ctx);
             }
             ControllersEvent::MonitorTick { .. } => self.nodes.monitor_node_health(&mut self.queue, &manager, ctx),
             ControllersEvent::ZonePass { zone, .. } => {
@@ -401,8 +402,8 @@ impl ControllerManager {
         match key {
             Key::Deployment(app) => self.reconcile_workload(app, manager, ctx),
             Key::Endpoints(app) => self.endpoints.reconcile(app, &mut self.queue, manager, ctx),
-            Key::Set(set) => self.sets.reconcile(set, &self.cache, &mut self.queue, manager, ctx),
-            Key::Budget(budget) => disruption::reconcile(budget, &self.cache, &mut self.queue, manager, ctx),
+            Key::Set(set) => self.replica_sets.reconcile(set, &self.cache, &mut self.queue, manager, ctx),
+            Key::Budget(budget) => disruption::reconcile_pdb(budget, &self.cache, &mut self.queue, manager, ctx),
             Key::Taints(node) => self.nodes.reconcile_taints(node, &mut self.queue, manager, ctx),
         }
     }
@@ -410,9 +411,11 @@ impl ControllerManager {
     fn reconcile_workload(&mut self, app: AppId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         match ctx.spec.apps[app].kind {
             WorkloadKind::Deployment => self.deployments.reconcile(app, &self.cache, &mut self.queue, manager, ctx),
-            WorkloadKind::StatefulSet { .. } => stateful_sets::reconcile(app, &mut self.queue, manager, ctx),
+            WorkloadKind::StatefulSet { .. } => {
+                stateful_sets::reconcile_stateful_set(app, &mut self.queue, manager, ctx)
+            }
             WorkloadKind::DaemonSet { .. } => {
-                self.daemons.reconcile(app, &self.cache, &mut self.queue, manager, ctx);
+                self.daemon_sets.reconcile(app, &self.cache, &mut self.queue, manager, ctx);
             }
         }
     }
@@ -423,21 +426,21 @@ impl ControllerManager {
         kind: u32,
         index: usize,
         result: Outcome,
-        machines: &IdVec<NodeId, InstanceInfo>,
+        instances: &IdVec<NodeId, InstanceInfo>,
         ctx: &mut Ctx<'_>,
     ) {
-        let manager = controller_context!(self, machines);
+        let manager = controller_context!(self, instances);
         match decode_write_token(kind, index) {
-            Some(WriteOrigin::Of(key)) => self.on_write_result(key, result, &manager, ctx),
+            Some(WriteOrigin::Reconcile(key)) => self.on_write_result(key, result, &manager, ctx),
             // No retry is needed if the write succeeded or the object no longer exists.
-            Some(WriteOrigin::For(..)) if result.is_ok() || result == Err(ApiError::NotFound) => {}
-            Some(WriteOrigin::For(errand, node)) => match errand {
-                UnqueuedWrite::NodeUnknown => self.nodes.on_status_write_failed(node, false, &manager, ctx),
-                UnqueuedWrite::PodUnready => self.nodes.on_status_write_failed(node, true, &manager, ctx),
+            Some(WriteOrigin::Unqueued(..)) if result.is_ok() || result == Err(ApiError::NotFound) => {}
+            Some(WriteOrigin::Unqueued(errand, node)) => match errand {
+                UnqueuedWrite::MarkNodeUnknown => self.nodes.on_status_write_failed(node, false, &manager, ctx),
+                UnqueuedWrite::MarkPodNotReady => self.nodes.on_status_write_failed(node, true, &manager, ctx),
                 UnqueuedWrite::TaintEviction => self.taints.on_delete_failed(node, &manager, ctx),
-                UnqueuedWrite::Orphan => self.gc.on_delete_failed(node, &manager, ctx),
+                UnqueuedWrite::OrphanPodDeletion => self.gc.on_delete_failed(node, &manager, ctx),
                 UnqueuedWrite::NodeDeletion => self.cloud.on_delete_failed(node, &manager, ctx),
-                UnqueuedWrite::Volume => self.volumes.on_write_failed(VolumeId(node.0), &manager, ctx),
+                UnqueuedWrite::VolumeAttachDetach => self.volumes.on_write_failed(VolumeId(node.0), &manager, ctx),
                 UnqueuedWrite::PodEviction => self.nodes.on_eviction_failed(node, &manager, ctx),
             },
             None => {}
@@ -455,17 +458,17 @@ impl ControllerManager {
             Err(_) => false,
         };
         if !done && let Key::Set(set) = key {
-            self.sets.clear_expectations(set);
+            self.replica_sets.clear_expectations(set);
         }
         let Some(mut settled) = self.queue.record_response(key, done) else { return };
         match key {
             Key::Endpoints(app) => self.endpoints.on_write_finished(app, &mut settled, manager, ctx),
             Key::Set(set) => {
-                if !self.sets.on_batch_finished(set, settled, &mut self.queue, manager, ctx) {
+                if !self.replica_sets.on_batch_finished(set, settled, &mut self.queue, manager, ctx) {
                     return;
                 }
             }
-            Key::Deployment(app) if settled.failed => self.daemons.clear_expectations(app),
+            Key::Deployment(app) if settled.failed => self.daemon_sets.clear_expectations(app),
             Key::Deployment(_) | Key::Budget(_) | Key::Taints(_) => {}
         }
         self.queue.finish_sync(key, settled, manager, ctx);
@@ -479,12 +482,12 @@ pub(super) fn initial_pdb_statuses(ctx: &Ctx<'_>) -> Vec<Change> {
     let machines = IdVec::new();
     let now = ctx.store.revision();
     let manager = ControllerContext {
-        master: MasterId(0),
+        control_plane_node: MasterId(0),
         client: ClientId(0),
         incarnation: 0,
         version: Version::default(),
-        cursor: now,
-        machines: &machines,
+        watch_revision: now,
+        instances: &machines,
     };
     for pod in ctx.store.pods().ids() {
         cache.update_pod(pod, &ctx.store.pods().now(pod));

@@ -62,7 +62,7 @@ pub enum ControllersEvent {
         master: MasterId,
         /// Identifies the request: encodes its kind, the sending process and the object.
         token: u32,
-        /// Success, or the API error.
+        /// The result of the controller's API request: success, or the API error.
         result: Outcome,
     },
     /// A leader election event.
@@ -163,7 +163,7 @@ pub enum ControllersEvent {
 pub struct Controllers {
     election: Election,
     clients: Vec<ClientId>,
-    machines: IdVec<NodeId, InstanceInfo>,
+    instances: IdVec<NodeId, InstanceInfo>,
     managers: IdVec<MasterId, Option<Box<ControllerManager>>>,
 }
 
@@ -174,7 +174,7 @@ impl Controllers {
             election: Election::new(Component::ControllerManager, clients.clone()),
             managers: clients.iter().map(|_| None).collect(),
             clients,
-            machines: IdVec::new(),
+            instances: IdVec::new(),
         }
     }
 
@@ -185,14 +185,21 @@ impl Controllers {
         self.election.add_candidate(client);
     }
 
-    /// Adds a machine in failure domain `zone`. Machines must be added in id order. The Node object need not exist yet.
+    /// Adds an instance in availability zone `zone`. Instances must be added in id order. The Node object need not
+    /// exist yet.
     pub fn add_node(&mut self, node: NodeId, name: Name, pool: Option<PoolId>, zone: u32, _ctx: &mut Ctx<'_>) {
         debug_assert_eq!(
             node.index(),
-            self.machines.len(),
+            self.instances.len(),
             "a node was added to the simulated controllers out of index order"
         );
-        self.machines.push(InstanceInfo { name, pool, zone: ZoneId(zone), gone: false, holds_volumes: false });
+        self.instances.push(InstanceInfo {
+            name,
+            pool,
+            zone: ZoneId(zone),
+            is_removed: false,
+            volume_detach_hangs: false,
+        });
     }
 
     /// Returns the writes that initialize each PodDisruptionBudget's status from the pods and Deployments in the store.
@@ -293,7 +300,7 @@ impl Controllers {
     /// Records that the cloud provider removed a node's instance. The Node object is deleted once it is no longer
     /// Ready.
     pub fn machine_gone(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        self.machines[node].gone = true;
+        self.instances[node].is_removed = true;
         for master in self.managers.ids() {
             if let Some((manager, machines)) = self.active_manager(master) {
                 manager.on_instance_removed(node, machines, ctx);
@@ -302,7 +309,7 @@ impl Controllers {
     }
     /// Sets whether the cloud provider's volume detach operations hang for this node.
     pub fn volumes_hang(&mut self, node: NodeId, hang: bool, ctx: &mut Ctx<'_>) {
-        self.machines[node].holds_volumes = hang;
+        self.instances[node].volume_detach_hangs = hang;
         for master in self.managers.ids().filter(|_| !hang) {
             if let Some((manager, machines)) = self.active_manager(master) {
                 manager.resume_volume_detaches(node, machines, ctx);
@@ -323,16 +330,16 @@ impl Controllers {
         self.election.start_candidate(master, version, ctx);
     }
 
-    fn active_manager(&mut self, master: MasterId) -> Option<(&mut ControllerManager, &IdVec<NodeId, InstanceInfo>)> {
-        let manager = self.managers[master].as_deref_mut()?;
-        Some((manager, &self.machines))
+    fn active_manager(&mut self, replica: MasterId) -> Option<(&mut ControllerManager, &IdVec<NodeId, InstanceInfo>)> {
+        let manager = self.managers[replica].as_deref_mut()?;
+        Some((manager, &self.instances))
     }
 
     /// Applies a leadership change: a new leader begins to sync its caches, and a former leader drops all controller
     /// state.
     fn apply_leadership_change(&mut self, change: Option<LeadershipChange>, ctx: &mut Ctx<'_>) {
         match change {
-            Some(LeadershipChange::Leads(master)) => {
+            Some(LeadershipChange::StartedLeading(master)) => {
                 let manager = ControllerManager::new(master, self.clients[master.index()], &self.election, ctx);
                 self.managers[master] = Some(Box::new(manager));
                 let incarnation = self.election.incarnation(master);
@@ -341,7 +348,7 @@ impl Controllers {
                 let filled = ControllersEvent::CachesFilled { master, incarnation };
                 ctx.after(sync, crate::world::messages::event::Event::Controllers(filled));
             }
-            Some(LeadershipChange::Yields(master)) => self.managers[master] = None,
+            Some(LeadershipChange::StoppedLeading(master)) => self.managers[master] = None,
             None => {}
         }
     }

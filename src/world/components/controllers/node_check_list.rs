@@ -8,27 +8,27 @@ use crate::world::ids::{NodeId, ZoneId};
 /// The nodes that the next node health check must examine, and the nodes known to be healthy in each zone.
 #[derive(Clone, Debug, Default)]
 pub(super) struct NodeCheckList {
-    doubted: IdSet<NodeId>,
-    well: IdVec<ZoneId, IdSet<NodeId>>,
+    needs_check: IdSet<NodeId>,
+    healthy_by_zone: IdVec<ZoneId, IdSet<NodeId>>,
 }
 
 impl NodeCheckList {
     /// Marks the node to be examined in the next health check.
     pub(super) fn mark_for_check(&mut self, node: NodeId) {
-        self.doubted.set_membership(node, true);
+        self.needs_check.set_membership(node, true);
     }
 
-    /// Prepares a health check: moves nodes out of the healthy sets if they were marked for examination or are not
-    /// renewing their Lease (not in `renewing_lease`).
+    /// Prepares a node health check: a node no longer counts as known to be healthy if it was marked for checking or is
+    /// not in `renewing_lease`.
     pub(super) fn select_nodes_to_check(&mut self, renewing_lease: &IdSet<NodeId>) {
-        for well in self.well.iter_mut() {
+        for well in self.healthy_by_zone.iter_mut() {
             for word in 0..well.bit_word_count() {
                 for node in ids_in_bit_word(
                     word,
-                    well.bit_word_at(word) & (self.doubted.bit_word_at(word) | !renewing_lease.bit_word_at(word)),
+                    well.bit_word_at(word) & (self.needs_check.bit_word_at(word) | !renewing_lease.bit_word_at(word)),
                 ) {
                     well.set_membership(node, false);
-                    self.doubted.set_membership(node, true);
+                    self.needs_check.set_membership(node, true);
                 }
             }
         }
@@ -36,20 +36,20 @@ impl NodeCheckList {
 
     /// Returns the nodes that need a health check, in id order.
     pub(super) fn nodes_to_check(&self) -> impl Iterator<Item = NodeId> {
-        self.doubted.iter()
+        self.needs_check.iter()
     }
 
     /// Returns the number of nodes in the zone that are known to be healthy.
     pub(super) fn healthy_count_in(&self, zone: ZoneId) -> u32 {
-        self.well.get(zone).map_or(0, IdSet::count)
+        self.healthy_by_zone.get(zone).map_or(0, IdSet::count)
     }
 
     pub(super) fn mark_healthy(&mut self, node: NodeId, zone: ZoneId) {
-        self.doubted.set_membership(node, false);
-        self.well.entry(zone, IdSet::default()).set_membership(node, true);
+        self.needs_check.set_membership(node, false);
+        self.healthy_by_zone.entry(zone, IdSet::default()).set_membership(node, true);
     }
 
     pub(super) fn remove_node(&mut self, node: NodeId) {
-        self.doubted.set_membership(node, false);
+        self.needs_check.set_membership(node, false);
     }
 }

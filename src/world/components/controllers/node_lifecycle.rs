@@ -8,7 +8,7 @@ use super::cache::is_terminal_phase;
 use super::context::{ControllerContext, UnqueuedWrite};
 use super::node_check_list::NodeCheckList;
 use super::workqueue::Workqueue;
-use super::zones::{self, EVICTION_PASS_PERIOD, ZoneEvictions, ZoneState};
+use super::zones::{self, EVICTION_QUEUE_PERIOD, ZoneEvictions, ZoneState};
 use super::{ControllersEvent, Key};
 use crate::base::{Id, IdSet, Span, Time};
 use crate::world::behaviour::Behaviour;
@@ -24,56 +24,61 @@ use crate::world::tables::pulse::LEASE_RENEW;
 struct NodeHealth {
     /// The controller's view of the node's Ready condition, or `None` if the Node does not exist.
     ready: Option<NodeReady>,
-    /// The grace period starts no earlier than this: when a new leader started, or when a full disruption ended.
-    floor: Time,
+    /// Earliest start of the node's grace period: when a new leader started, or when a full zone disruption ended.
+    earliest_grace_start: Time,
     /// Whether the node should have the NoExecute taint. Without taint-based eviction, whether its pods were deleted.
-    no_execute: bool,
+    wants_no_execute_taint: bool,
     /// Whether marking some of the node's pods not Ready failed. The next health check retries.
-    pods_left: bool,
+    retry_marking_pods: bool,
     /// Whether to mark the node's pods not Ready once its Ready condition is observed as Unknown.
-    marks: bool,
+    should_mark_pods_not_ready: bool,
 }
 
 impl NodeHealth {
     /// Whether the node is Ready and has no pending pod updates and no NoExecute taint.
     fn is_healthy(&self) -> bool {
-        self.ready == Some(NodeReady::True) && !self.pods_left && !self.no_execute
+        self.ready == Some(NodeReady::True) && !self.retry_marking_pods && !self.wants_no_execute_taint
     }
 }
 
-const UNOBSERVED_NODE: NodeHealth =
-    NodeHealth { ready: None, floor: Time::ZERO, no_execute: false, pods_left: false, marks: false };
+const UNOBSERVED_NODE: NodeHealth = NodeHealth {
+    ready: None,
+    earliest_grace_start: Time::ZERO,
+    wants_no_execute_taint: false,
+    retry_marking_pods: false,
+    should_mark_pods_not_ready: false,
+};
 
 /// The state of the node lifecycle controller.
 #[derive(Clone, Debug)]
 pub(super) struct NodeLifecycle {
-    phase: Time,
-    default_grace: Span,
+    monitor_offset: Time,
+    default_grace_period: Span,
     default_eviction: Eviction,
     /// Time of the next scheduled health check, or `Time::NEVER`.
-    tick: Time,
+    next_check_at: Time,
     nodes: Vec<NodeHealth>,
-    roll: NodeCheckList,
+    check_list: NodeCheckList,
     zones: Vec<ZoneEvictions>,
-    all_full: bool,
+    all_zones_fully_disrupted: bool,
     /// Schedules every periodic health check. Tests use this to check that skipping them does not change results.
-    pub(super) eager: bool,
+    pub(super) runs_every_check: bool,
 }
 
 impl NodeLifecycle {
-    /// Creates a controller whose health checks run at `phase + k * period`. For a new leader, `monitor_offset` is the
-    /// time at which it first lists all nodes.
+    /// Creates a controller whose health checks run at `monitor_offset + k * period`. For a new leader,
+    /// `monitor_offset` is the time at which it first lists all nodes.
     pub(super) fn new(monitor_offset: Time, behaviour: &Behaviour) -> NodeLifecycle {
         NodeLifecycle {
-            phase: monitor_offset,
-            default_grace: behaviour.node_monitor_grace,
+            monitor_offset,
+            default_grace_period: behaviour.node_monitor_grace,
             default_eviction: if behaviour.taint_eviction { Eviction::Taints } else { Eviction::Timeout },
-            tick: Time::NEVER,
+            next_check_at: Time::NEVER,
             nodes: Vec::new(),
-            roll: NodeCheckList::default(),
+            check_list: NodeCheckList::default(),
             zones: Vec::new(),
-            all_full: false,
-            eager: false,
+            all_zones_fully_disrupted: false,
+            runs_every_check: false,
         }
     }
 
@@ -89,10 +94,10 @@ impl NodeLifecycle {
         let object = manager.cached_node(node, ctx);
         *self.node_health_mut(node) = NodeHealth {
             ready: object.map(|object| object.ready),
-            floor: grace_start,
-            no_execute: object.is_some_and(|object| object.no_execute.is_some()),
-            pods_left: false,
-            marks: false,
+            earliest_grace_start: grace_start,
+            wants_no_execute_taint: object.is_some_and(|object| object.no_execute.is_some()),
+            retry_marking_pods: false,
+            should_mark_pods_not_ready: false,
         };
     }
 
@@ -116,7 +121,7 @@ impl NodeLifecycle {
             queue.add(Key::Taints(node), manager, ctx);
         }
         let lost = heard.is_some_and(|(ready, _)| ready == NodeReady::Unknown);
-        if lost && std::mem::take(&mut self.node_health_mut(node).marks) {
+        if lost && std::mem::take(&mut self.node_health_mut(node).should_mark_pods_not_ready) {
             mark_pods_not_ready(node, manager, ctx);
         }
         if new {
@@ -140,7 +145,7 @@ impl NodeLifecycle {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        self.node_health_mut(node).pods_left |= is_pod_readiness_write;
+        self.node_health_mut(node).retry_marking_pods |= is_pod_readiness_write;
         self.schedule_check_from(ctx.now + Span::nanos(1), manager, ctx);
     }
 
@@ -152,27 +157,27 @@ impl NodeLifecycle {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        if self.tick != ctx.now {
+        if self.next_check_at != ctx.now {
             return;
         }
-        self.tick = Time::NEVER;
-        self.roll.select_nodes_to_check(ctx.pulses.renewing_nodes());
-        let well = |zone: usize| (self.roll.healthy_count_in(ZoneId::from_index(zone)), 0);
+        self.next_check_at = Time::NEVER;
+        self.check_list.select_nodes_to_check(ctx.pulses.renewing_nodes());
+        let well = |zone: usize| (self.check_list.healthy_count_in(ZoneId::from_index(zone)), 0);
         let mut counts: Vec<(u32, u32)> = (0..self.zones.len()).map(well).collect();
         let mut queued = IdSet::default();
         self.zones.iter().flat_map(|zone| &zone.queue).for_each(|node| queued.set_membership(*node, true));
-        for node in self.roll.nodes_to_check().collect::<Vec<NodeId>>() {
+        for node in self.check_list.nodes_to_check().collect::<Vec<NodeId>>() {
             let watched = &self.nodes[node.index()];
             if watched.ready.is_none() {
-                if !watched.pods_left {
-                    self.roll.remove_node(node);
+                if !watched.retry_marking_pods {
+                    self.check_list.remove_node(node);
                 }
                 continue;
             }
-            let (zone, renews) = (manager.machines[node].zone, self.is_renewing_lease(node, ctx));
+            let (zone, renews) = (manager.instances[node].zone, self.is_renewing_lease(node, ctx));
             if renews && watched.is_healthy() && !queued.contains(node) && counts.get(zone.index()).is_some() {
                 counts[zone.index()].0 += 1;
-                self.roll.mark_healthy(node, zone);
+                self.check_list.mark_healthy(node, zone);
                 continue;
             }
             let Some(object) = manager.cached_node(node, ctx) else { continue };
@@ -183,7 +188,7 @@ impl NodeLifecycle {
             } else {
                 let watched = self.node_health_mut(node);
                 watched.ready = Some(object.ready);
-                if std::mem::take(&mut watched.pods_left) && object.ready != NodeReady::True {
+                if std::mem::take(&mut watched.retry_marking_pods) && object.ready != NodeReady::True {
                     mark_pods_not_ready(node, manager, ctx);
                 }
             }
@@ -198,13 +203,13 @@ impl NodeLifecycle {
                     Eviction::Taints => true,
                     Eviction::Timeout => self.pod_eviction_at(node, &object, ctx).is_some_and(|due| due <= ctx.now),
                 };
-                if due && !queued.contains(node) && !self.nodes[node.index()].no_execute {
+                if due && !queued.contains(node) && !self.nodes[node.index()].wants_no_execute_taint {
                     self.zones[zone].queue.push_back(node);
                 }
             }
         }
         self.update_zone_eviction_rates(&counts, queue, manager, ctx);
-        self.schedule_eviction_passes(manager, ctx);
+        self.schedule_eviction_queue_runs(manager, ctx);
         self.schedule_next_check(manager, ctx);
     }
 
@@ -217,16 +222,16 @@ impl NodeLifecycle {
         ctx: &mut Ctx<'_>,
     ) {
         let index = self.ensure_zone(zone);
-        if self.zones[index].pass != ctx.now {
+        if self.zones[index].next_queue_run_at != ctx.now {
             return;
         }
-        self.zones[index].pass = Time::NEVER;
+        self.zones[index].next_queue_run_at = Time::NEVER;
         while let Some(node) = self.zones[index].pop_if_allowed(ctx.now) {
             if manager.cached_node(node, ctx).is_some_and(|object| object.ready != NodeReady::True) {
-                self.node_health_mut(node).no_execute = true;
+                self.node_health_mut(node).wants_no_execute_taint = true;
                 match self.eviction_mode(ctx) {
                     Eviction::Taints => queue.add(Key::Taints(node), manager, ctx),
-                    Eviction::Timeout => delete_pods(node, manager, ctx),
+                    Eviction::Timeout => delete_pods_on_node(node, manager, ctx),
                 }
             } else if self.node_health_mut(node).ready != Some(NodeReady::True) {
                 // The watch has not delivered the Unknown condition yet. The next health check requeues the node
@@ -234,7 +239,7 @@ impl NodeLifecycle {
                 self.schedule_check_from(ctx.now + Span::nanos(1), manager, ctx);
             }
         }
-        self.schedule_eviction_passes(manager, ctx);
+        self.schedule_eviction_queue_runs(manager, ctx);
     }
 
     /// Updates the node's NoSchedule and NoExecute taints to match its health.
@@ -248,7 +253,7 @@ impl NodeLifecycle {
         let Some(object) = manager.cached_node(node, ctx) else { return };
         let taints = self.eviction_mode(ctx) == Eviction::Taints;
         let (no_schedule, no_execute) =
-            (object.ready != NodeReady::True, taints && self.node_health_mut(node).no_execute);
+            (object.ready != NodeReady::True, taints && self.node_health_mut(node).wants_no_execute_taint);
         let object = manager.cached_node(node, ctx);
         if object.is_some_and(|object| (object.no_schedule, object.no_execute.is_some()) != (no_schedule, no_execute)) {
             queue.record_write_sent(Key::Taints(node));
@@ -270,16 +275,16 @@ impl NodeLifecycle {
     ) {
         let watched = self.node_health_mut(node);
         watched.ready = Some(NodeReady::Unknown);
-        watched.pods_left = false;
+        watched.retry_marking_pods = false;
         manager.write_for_node(
-            UnqueuedWrite::NodeUnknown,
+            UnqueuedWrite::MarkNodeUnknown,
             node,
             Change::NodeStatus { node, ready: NodeReady::Unknown },
             ctx,
         );
         if object.ready == NodeReady::True {
             match ctx.spec.may_refuse("UPDATE", "nodes/status") {
-                true => self.node_health_mut(node).marks = true,
+                true => self.node_health_mut(node).should_mark_pods_not_ready = true,
                 false => mark_pods_not_ready(node, manager, ctx),
             }
         }
@@ -294,7 +299,7 @@ impl NodeLifecycle {
         ctx: &mut Ctx<'_>,
     ) {
         self.zones[zone].queue.retain(|other| *other != node);
-        if std::mem::take(&mut self.node_health_mut(node).no_execute) {
+        if std::mem::take(&mut self.node_health_mut(node).wants_no_execute_taint) {
             queue.add(Key::Taints(node), manager, ctx);
         }
     }
@@ -313,18 +318,18 @@ impl NodeLifecycle {
         let all = ready_and_unready_per_zone
             .iter()
             .filter(|count| **count != (0, 0))
-            .all(|count| state(count) == ZoneState::Full);
+            .all(|count| state(count) == ZoneState::FullDisruption);
         let all = all && ready_and_unready_per_zone.iter().any(|count| *count != (0, 0));
-        let was = std::mem::replace(&mut self.all_full, all);
+        let was = std::mem::replace(&mut self.all_zones_fully_disrupted, all);
         if all && !was {
-            for node in manager.machines.ids() {
-                let zone = self.ensure_zone(manager.machines[node].zone);
+            for node in manager.instances.ids() {
+                let zone = self.ensure_zone(manager.instances[node].zone);
                 self.mark_node_reachable(node, zone, queue, manager, ctx);
             }
             self.zones.iter_mut().for_each(|zone| zone.stop_evictions(ctx.now));
         } else if was && !all {
             for watched in &mut self.nodes {
-                watched.floor = ctx.now;
+                watched.earliest_grace_start = ctx.now;
             }
         }
         if !all {
@@ -336,16 +341,17 @@ impl NodeLifecycle {
         }
     }
 
-    fn schedule_eviction_passes(&mut self, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+    fn schedule_eviction_queue_runs(&mut self, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         for index in 0..self.zones.len() {
             let zone = &mut self.zones[index];
             let Some(at) = zone.next_eviction_at(ctx.now) else { continue };
             // The eviction queues run on their own timer. Never process a node at the instant it is queued, because the
             // watch cannot have delivered its Unknown condition yet.
-            let at = (at + Span::nanos(1)).next_tick(self.phase, EVICTION_PASS_PERIOD);
-            if at < zone.pass {
-                zone.pass = at;
-                let pass = ControllersEvent::ZonePass { master: manager.master, zone: ZoneId::from_index(index) };
+            let at = (at + Span::nanos(1)).next_tick(self.monitor_offset, EVICTION_QUEUE_PERIOD);
+            if at < zone.next_queue_run_at {
+                zone.next_queue_run_at = at;
+                let pass =
+                    ControllersEvent::ZonePass { master: manager.control_plane_node, zone: ZoneId::from_index(index) };
                 ctx.at(at, Event::Controllers(pass));
             }
         }
@@ -353,8 +359,8 @@ impl NodeLifecycle {
 
     fn schedule_next_check(&mut self, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         let later = ctx.now + Span::nanos(1);
-        let retry = self.roll.nodes_to_check().any(|node| self.nodes[node.index()].pods_left);
-        let known = || self.roll.nodes_to_check().filter(|node| self.nodes[node.index()].ready.is_some());
+        let retry = self.check_list.nodes_to_check().any(|node| self.nodes[node.index()].retry_marking_pods);
+        let known = || self.check_list.nodes_to_check().filter(|node| self.nodes[node.index()].ready.is_some());
         let detections = known()
             .filter(|node| !ctx.pulses.is_beating(*node))
             .filter_map(|node| self.pending_unreachable_at(node, manager, ctx))
@@ -366,7 +372,7 @@ impl NodeLifecycle {
             }
         };
         let found = [detections, evictions].into_iter().flatten().min();
-        let next = if retry || self.eager { Some(later) } else { found };
+        let next = if retry || self.runs_every_check { Some(later) } else { found };
         if let Some(at) = next {
             self.schedule_check_from(at.max(later), manager, ctx);
         }
@@ -374,16 +380,16 @@ impl NodeLifecycle {
 
     /// Schedules a retry at the next health check after deleting a pod from an unhealthy node failed.
     pub(super) fn on_eviction_failed(&mut self, node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        self.node_health_mut(node).no_execute = false;
+        self.node_health_mut(node).wants_no_execute_taint = false;
         self.schedule_check_from(ctx.now + Span::nanos(1), manager, ctx);
     }
 
     /// Schedules the first periodic health check at or after `at`, unless an earlier one is already scheduled.
     pub(super) fn schedule_check_from(&mut self, at: Time, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        let at = at.max(ctx.now).next_tick(self.phase, ctx.spec.control_plane.controllers.node_monitor_period);
-        if at < self.tick {
-            self.tick = at;
-            ctx.at(at, Event::Controllers(ControllersEvent::MonitorTick { master: manager.master }));
+        let at = at.max(ctx.now).next_tick(self.monitor_offset, ctx.spec.control_plane.controllers.node_monitor_period);
+        if at < self.next_check_at {
+            self.next_check_at = at;
+            ctx.at(at, Event::Controllers(ControllersEvent::MonitorTick { master: manager.control_plane_node }));
         }
     }
 
@@ -408,7 +414,8 @@ impl NodeLifecycle {
     fn probe_timestamp(&self, node: NodeId, ctx: &Ctx<'_>) -> Time {
         let watched = self.nodes.get(node.index()).copied().unwrap_or(UNOBSERVED_NODE);
         let seen = ctx.pulses.last(node, ctx.now) + ctx.spec.timings.watch.median();
-        seen.next_tick(self.phase, ctx.spec.control_plane.controllers.node_monitor_period).max(watched.floor)
+        seen.next_tick(self.monitor_offset, ctx.spec.control_plane.controllers.node_monitor_period)
+            .max(watched.earliest_grace_start)
     }
 
     /// Returns when the node counts as unreachable: one grace period after the health check that observed its last
@@ -426,7 +433,7 @@ impl NodeLifecycle {
     fn pod_eviction_at(&self, node: NodeId, object: &NodeObject, ctx: &Ctx<'_>) -> Option<Time> {
         let asked = &ctx.spec.control_plane.controllers;
         let watched = self.nodes.get(node.index())?;
-        if watched.no_execute || self.eviction_mode(ctx) == Eviction::Taints {
+        if watched.wants_no_execute_taint || self.eviction_mode(ctx) == Eviction::Taints {
             return None;
         }
         match watched.ready? {
@@ -441,14 +448,14 @@ impl NodeLifecycle {
     }
 
     fn monitor_grace_period(&self, ctx: &Ctx<'_>) -> Span {
-        ctx.spec.control_plane.controllers.node_monitor_grace.unwrap_or(self.default_grace)
+        ctx.spec.control_plane.controllers.node_monitor_grace.unwrap_or(self.default_grace_period)
     }
 
     fn node_health_mut(&mut self, node: NodeId) -> &mut NodeHealth {
         if self.nodes.len() <= node.index() {
             self.nodes.resize(node.index() + 1, UNOBSERVED_NODE);
         }
-        self.roll.mark_for_check(node);
+        self.check_list.mark_for_check(node);
         &mut self.nodes[node.index()]
     }
     fn ensure_zone(&mut self, zone: ZoneId) -> usize {
@@ -464,14 +471,14 @@ fn mark_pods_not_ready(node: NodeId, manager: &ControllerContext<'_>, ctx: &mut 
     for (pod, object) in cached_pods_on(node, manager, ctx) {
         if object.ready {
             let change = Change::PodStatus { pod, phase: object.phase, ready: false };
-            manager.write_for_node(UnqueuedWrite::PodUnready, node, change, ctx);
+            manager.write_for_node(UnqueuedWrite::MarkPodNotReady, node, change, ctx);
         }
     }
 }
 
 /// Deletes all pods of an unhealthy node except DaemonSet pods, ignoring PodDisruptionBudgets.
 /// Source: `util/node/controller_utils.go` `DeletePods`.
-fn delete_pods(node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+fn delete_pods_on_node(node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
     for (pod, object) in cached_pods_on(node, manager, ctx) {
         if object.is_live() && !is_terminal_phase(object.phase) && !ctx.spec.apps[object.app].is_daemon() {
             manager.write_for_node(UnqueuedWrite::PodEviction, node, Change::DeletePod { pod, grace: None }, ctx);

@@ -13,21 +13,21 @@ use crate::world::messages::event::Event;
 use crate::world::store::{Change, NodeReady, PodObject};
 
 /// Interval between pod garbage collection runs.
-const GC_PERIOD: Span = Span::secs(20);
+const POD_GC_PERIOD: Span = Span::secs(20);
 /// How long a Node must be missing before its pods are removed, in versions that have this quarantine.
-const QUARANTINE_TIME: Span = Span::secs(40);
+const ORPHANED_POD_QUARANTINE: Span = Span::secs(40);
 
 /// The pod garbage collector's state: for each node, when its orphaned pods are removed.
 #[derive(Clone, Debug)]
 pub(super) struct PodGc {
-    phase: Time,
-    due: Vec<Option<Time>>,
+    gc_offset: Time,
+    collection_time_by_node: Vec<Option<Time>>,
 }
 
 impl PodGc {
-    /// Creates a pod garbage collector that runs at `phase + k * GC_PERIOD`.
+    /// Creates a pod garbage collector that runs at `gc_offset + k * GC_PERIOD`.
     pub(super) fn new(gc_offset: Time) -> PodGc {
-        PodGc { phase: gc_offset, due: Vec::new() }
+        PodGc { gc_offset, collection_time_by_node: Vec::new() }
     }
     /// Schedules or cancels the removal of a node's orphaned pods, after a change to the Node or one of its pods.
     pub(super) fn schedule_or_cancel_collection(
@@ -37,13 +37,13 @@ impl PodGc {
         ctx: &mut Ctx<'_>,
     ) {
         let missing = manager.cached_node(node, ctx).is_none();
-        let found = ctx.now.next_tick(self.phase, GC_PERIOD);
+        let found = ctx.now.next_tick(self.gc_offset, POD_GC_PERIOD);
         match (!orphaned_pods(node, manager, ctx).is_empty(), *self.collection_time_mut(node)) {
             (true, None) => {
                 let quarantine = missing && Behaviour::of(manager.version).orphan_quarantine;
                 self.schedule_collection(
                     node,
-                    found + if quarantine { QUARANTINE_TIME } else { Span::ZERO },
+                    found + if quarantine { ORPHANED_POD_QUARANTINE } else { Span::ZERO },
                     manager,
                     ctx,
                 );
@@ -59,25 +59,25 @@ impl PodGc {
         }
         *self.collection_time_mut(node) = None;
         for pod in orphaned_pods(node, manager, ctx) {
-            manager.write_for_node(UnqueuedWrite::Orphan, node, Change::RemovePod { pod }, ctx);
+            manager.write_for_node(UnqueuedWrite::OrphanPodDeletion, node, Change::RemovePod { pod }, ctx);
         }
     }
     /// Retries a failed pod removal in the next garbage collection run.
     pub(super) fn on_delete_failed(&mut self, node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         if self.collection_time_mut(node).is_none() && !ctx.store.pods_on(node).is_empty() {
-            let next = (ctx.now + Span::nanos(1)).next_tick(self.phase, GC_PERIOD);
+            let next = (ctx.now + Span::nanos(1)).next_tick(self.gc_offset, POD_GC_PERIOD);
             self.schedule_collection(node, next, manager, ctx);
         }
     }
     fn schedule_collection(&mut self, node: NodeId, at: Time, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         *self.collection_time_mut(node) = Some(at);
-        ctx.at(at, Event::Controllers(ControllersEvent::Orphans { master: manager.master, node }));
+        ctx.at(at, Event::Controllers(ControllersEvent::Orphans { master: manager.control_plane_node, node }));
     }
     fn collection_time_mut(&mut self, node: NodeId) -> &mut Option<Time> {
-        if self.due.len() <= node.index() {
-            self.due.resize(node.index() + 1, None);
+        if self.collection_time_by_node.len() <= node.index() {
+            self.collection_time_by_node.resize(node.index() + 1, None);
         }
-        &mut self.due[node.index()]
+        &mut self.collection_time_by_node[node.index()]
     }
 }
 

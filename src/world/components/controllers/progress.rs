@@ -25,10 +25,10 @@ struct RolloutCounts {
 #[derive(Clone, Copy, Debug)]
 struct TrackedRollout {
     app: AppId,
-    template: u32,
-    reached: RolloutCounts,
+    template_revision: u32,
+    counts: RolloutCounts,
     /// When the rollout last made progress.
-    since: Time,
+    last_progress_at: Time,
 }
 
 /// The Deployment rollouts whose progress deadline is being tracked.
@@ -54,21 +54,28 @@ impl ProgressTracker {
         }
         let Some((template, reached, _)) = rollout_status(app, cache, manager, ctx) else { return };
         match known {
-            Some(place) if self.rollouts[place].template == template => {
+            Some(place) if self.rollouts[place].template_revision == template => {
                 let rollout = &mut self.rollouts[place];
-                let (was, is) = (rollout.reached, reached);
+                let (was, is) = (rollout.counts, reached);
                 if is.updated > was.updated || is.old < was.old || is.ready > was.ready {
-                    rollout.since = ctx.now;
+                    rollout.last_progress_at = ctx.now;
                 }
-                rollout.reached = is;
+                rollout.counts = is;
             }
-            Some(place) => (self.rollouts[place].template, self.rollouts[place].since) = (template, ctx.now),
+            Some(place) => {
+                (self.rollouts[place].template_revision, self.rollouts[place].last_progress_at) = (template, ctx.now)
+            }
             None => {
-                self.rollouts.push(TrackedRollout { app, template, reached, since: ctx.now });
+                self.rollouts.push(TrackedRollout {
+                    app,
+                    template_revision: template,
+                    counts: reached,
+                    last_progress_at: ctx.now,
+                });
                 let deadline = ctx.spec.apps[app].rollout.progress_deadline;
                 ctx.after(
                     deadline,
-                    Event::Controllers(ControllersEvent::ProgressDeadline { master: manager.master, app }),
+                    Event::Controllers(ControllersEvent::ProgressDeadline { master: manager.control_plane_node, app }),
                 );
             }
         }
@@ -84,10 +91,13 @@ impl ProgressTracker {
         ctx: &mut Ctx<'_>,
     ) -> Option<Change> {
         let place = self.rollouts.iter().position(|rollout| rollout.app == app)?;
-        let due = self.rollouts[place].since + ctx.spec.apps[app].rollout.progress_deadline;
+        let due = self.rollouts[place].last_progress_at + ctx.spec.apps[app].rollout.progress_deadline;
         let (_, _, complete) = rollout_status(app, cache, manager, ctx)?;
         if !complete && due > ctx.now {
-            ctx.at(due, Event::Controllers(ControllersEvent::ProgressDeadline { master: manager.master, app }));
+            ctx.at(
+                due,
+                Event::Controllers(ControllersEvent::ProgressDeadline { master: manager.control_plane_node, app }),
+            );
             return None;
         }
         self.rollouts.swap_remove(place);
@@ -96,7 +106,7 @@ impl ProgressTracker {
 }
 
 /// Sends the write that sets the Deployment's `ProgressDeadlineExceeded` condition.
-pub(super) fn write_stalled_condition(
+pub(super) fn write_progress_deadline_exceeded(
     app: AppId,
     change: Change,
     queue: &mut super::workqueue::Workqueue,
@@ -114,7 +124,7 @@ fn rollout_status(
     manager: &ControllerContext<'_>,
     ctx: &Ctx<'_>,
 ) -> Option<(u32, RolloutCounts, bool)> {
-    let heard = ctx.store.deployments().at(app, manager.cursor)?;
+    let heard = ctx.store.deployments().at(app, manager.watch_revision)?;
     let mut reached = RolloutCounts::default();
     for set in &heard.sets {
         let count = cache.replica_set_counts(*set);

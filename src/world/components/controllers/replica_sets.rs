@@ -27,24 +27,23 @@ const BURST_REPLICAS: u32 = 500;
 const SLOW_START_BATCH_SIZE: u32 = 1;
 /// Initial and maximum backoff of a Job after a pod failure. The backoff doubles with each failure.
 /// Source: `job_controller.go` DefaultJobPodFailureBackOff, MaxJobPodFailureBackOff.
-const JOB_BACKOFF: (Span, Span) = (Span::secs(10), Span::mins(10));
+const JOB_BACKOFF_BASE_AND_MAX: (Span, Span) = (Span::secs(10), Span::mins(10));
 
 /// The controller's expectations and pending work for one ReplicaSet.
 #[derive(Clone, Debug, Default)]
 struct ReplicaSetState {
     /// Number of pod creations that the watch has not confirmed yet.
-    creations: u32,
+    expected_creations: u32,
     /// Pods whose deletion the watch has not confirmed yet.
-    deletions: Vec<PodId>,
-    /// Number of pod creations in this sync that have not been sent yet. `batch` is the size of the next batch.
-    to_create: u32,
-    batch: u32,
-    /// Number of a Job's pods that have failed so far. No replacement is created before `rests_until`.
-    lost: u32,
-    rests_until: Time,
+    expected_deletions: Vec<PodId>,
+    /// Number of pod creations in this sync that have not been sent yet.
+    unsent_creations: u32,
+    next_batch_size: u32,
+    /// Number of a Job's pods that have failed so far, which determines the backoff before the next replacement.
+    failed_job_pods: u32,
+    job_backoff_until: Time,
 }
 
-/// The state of the ReplicaSet controller.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ReplicaSetController {
     sets: Vec<ReplicaSetState>,
@@ -70,11 +69,11 @@ impl ReplicaSetController {
     ) {
         let PodChange { pod, old, new } = change;
         let work = self.state_mut(set);
-        if !old.known {
-            work.creations = work.creations.saturating_sub(1);
+        if !old.ever_observed {
+            work.expected_creations = work.expected_creations.saturating_sub(1);
         }
         if !new.active {
-            work.deletions.retain(|other| *other != pod);
+            work.expected_deletions.retain(|other| *other != pod);
         }
         if old.active && !new.active && ctx.spec.apps[ctx.store.pods().app(pod)].keeper == Keeper::Job {
             work.start_job_backoff(set, manager, ctx);
@@ -91,14 +90,18 @@ impl ReplicaSetController {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        let Some(asked) = ctx.store.sets().at(set, manager.cursor) else { return };
+        let Some(asked) = ctx.store.sets().at(set, manager.watch_revision) else { return };
         let app = &ctx.spec.apps[asked.app];
         if app.kind != WorkloadKind::Deployment || app.keeper == Keeper::Nobody {
             return;
         }
         let off = asked.replicas != cache.replica_set_counts(set).active;
         let work = self.state_mut(set);
-        if off && work.creations == 0 && work.deletions.is_empty() && work.rests_until <= ctx.now {
+        if off
+            && work.expected_creations == 0
+            && work.expected_deletions.is_empty()
+            && work.job_backoff_until <= ctx.now
+        {
             queue.add(Key::Set(set), manager, ctx);
         }
     }
@@ -112,20 +115,21 @@ impl ReplicaSetController {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        let Some(asked) = ctx.store.sets().at(set, manager.cursor) else { return };
+        let Some(asked) = ctx.store.sets().at(set, manager.watch_revision) else { return };
         let (replicas, active) = (asked.replicas, cache.replica_set_counts(set).active);
         let work = self.state_mut(set);
-        if work.creations > 0 || !work.deletions.is_empty() || work.rests_until > ctx.now {
+        if work.expected_creations > 0 || !work.expected_deletions.is_empty() || work.job_backoff_until > ctx.now {
             return;
         }
         if active < replicas {
             let missing = (replicas - active).min(BURST_REPLICAS);
-            (work.creations, work.to_create, work.batch) = (missing, missing, SLOW_START_BATCH_SIZE);
+            (work.expected_creations, work.unsent_creations, work.next_batch_size) =
+                (missing, missing, SLOW_START_BATCH_SIZE);
             work.create_batch(set, queue, manager, ctx);
         } else if active > replicas {
             let surplus = (active - replicas).min(BURST_REPLICAS);
-            work.deletions = scale_down::pods_to_delete(set, surplus as usize, manager, ctx);
-            for pod in work.deletions.clone() {
+            work.expected_deletions = scale_down::pods_to_delete(set, surplus as usize, manager, ctx);
+            for pod in work.expected_deletions.clone() {
                 queue.record_write_sent(Key::Set(set));
                 manager.write_for_queue_key(Key::Set(set), Change::DeletePod { pod, grace: None }, ctx);
             }
@@ -144,11 +148,11 @@ impl ReplicaSetController {
     ) -> bool {
         let work = self.state_mut(set);
         if outcome.failed {
-            work.creations = work.creations.saturating_sub(work.to_create);
-            work.to_create = 0;
+            work.expected_creations = work.expected_creations.saturating_sub(work.unsent_creations);
+            work.unsent_creations = 0;
             return true;
         }
-        if work.to_create == 0 {
+        if work.unsent_creations == 0 {
             return true;
         }
         work.create_batch(set, queue, manager, ctx);
@@ -159,10 +163,10 @@ impl ReplicaSetController {
     /// the same ones if they still exist.
     pub(super) fn clear_expectations(&mut self, set: SetId) {
         let work = self.state_mut(set);
-        if work.deletions.is_empty() {
-            work.creations = work.creations.saturating_sub(1);
+        if work.expected_deletions.is_empty() {
+            work.expected_creations = work.expected_creations.saturating_sub(1);
         } else {
-            work.deletions.clear();
+            work.expected_deletions.clear();
         }
     }
 }
@@ -170,16 +174,21 @@ impl ReplicaSetController {
 impl ReplicaSetState {
     /// Records the failure or deletion of a Job's pod, and starts the backoff before its replacement.
     fn start_job_backoff(&mut self, set: SetId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        let doubled = (0..self.lost).try_fold(JOB_BACKOFF.0, |pause, _| (pause < JOB_BACKOFF.1).then_some(pause * 2));
-        self.lost += 1;
-        self.rests_until = ctx.now + doubled.unwrap_or(JOB_BACKOFF.1).min(JOB_BACKOFF.1);
-        ctx.at(self.rests_until, Event::Controllers(ControllersEvent::JobGoesOn { master: manager.master, set }));
+        let doubled = (0..self.failed_job_pods)
+            .try_fold(JOB_BACKOFF_BASE_AND_MAX.0, |pause, _| (pause < JOB_BACKOFF_BASE_AND_MAX.1).then_some(pause * 2));
+        self.failed_job_pods += 1;
+        self.job_backoff_until =
+            ctx.now + doubled.unwrap_or(JOB_BACKOFF_BASE_AND_MAX.1).min(JOB_BACKOFF_BASE_AND_MAX.1);
+        ctx.at(
+            self.job_backoff_until,
+            Event::Controllers(ControllersEvent::JobGoesOn { master: manager.control_plane_node, set }),
+        );
     }
 
     fn create_batch(&mut self, set: SetId, queue: &mut Workqueue, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        let batch = self.batch.min(self.to_create);
-        self.to_create -= batch;
-        self.batch *= 2;
+        let batch = self.next_batch_size.min(self.unsent_creations);
+        self.unsent_creations -= batch;
+        self.next_batch_size *= 2;
         for _ in 0..batch {
             queue.record_write_sent(Key::Set(set));
             manager.write_for_queue_key(Key::Set(set), Change::CreatePod { set }, ctx);

@@ -8,7 +8,7 @@ use crate::world::spec::RolloutSpec;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ReplicaCounts {
     /// The ReplicaSet's `spec.replicas`.
-    pub(super) spec: u32,
+    pub(super) desired: u32,
     /// The ReplicaSet's `status.availableReplicas`.
     pub(super) available: u32,
 }
@@ -17,10 +17,10 @@ pub(super) struct ReplicaCounts {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum RolloutStep {
     /// Scales the new ReplicaSet to this count.
-    New(u32),
+    ScaleNew(u32),
     /// Scales old ReplicaSets to these counts, in the order given.
-    Old(Vec<u32>),
-    /// No ReplicaSet can be scaled yet.
+    ScaleOld(Vec<u32>),
+    /// No ReplicaSet can be scaled in this sync, so the rollout waits.
     Wait,
 }
 
@@ -40,29 +40,29 @@ pub(super) fn next_rollout_step(
     new: ReplicaCounts,
     old: &[ReplicaCounts],
 ) -> RolloutStep {
-    let total = new.spec + old.iter().map(|part| part.spec).sum::<u32>();
-    if new.spec > replicas {
-        return RolloutStep::New(replicas);
+    let total = new.desired + old.iter().map(|part| part.desired).sum::<u32>();
+    if new.desired > replicas {
+        return RolloutStep::ScaleNew(replicas);
     }
-    let room = (replicas + max_surge).saturating_sub(total).min(replicas - new.spec);
+    let room = (replicas + max_surge).saturating_sub(total).min(replicas - new.desired);
     if room > 0 {
-        return RolloutStep::New(new.spec + room);
+        return RolloutStep::ScaleNew(new.desired + room);
     }
     let min_available = replicas.saturating_sub(max_unavailable);
-    let new_unavailable = new.spec.saturating_sub(new.available);
+    let new_unavailable = new.desired.saturating_sub(new.available);
     let can_go = total.saturating_sub(min_available).saturating_sub(new_unavailable);
     if can_go == 0 {
         return RolloutStep::Wait;
     }
-    let mut targets: Vec<u32> = old.iter().map(|part| part.spec).collect();
+    let mut targets: Vec<u32> = old.iter().map(|part| part.desired).collect();
     // Remove unavailable old pods first (`cleanupUnhealthyReplicas`).
     let mut left = can_go;
     for (target, part) in targets.iter_mut().zip(old) {
-        let gone = part.spec.saturating_sub(part.available).min(left);
+        let gone = part.desired.saturating_sub(part.available).min(left);
         *target -= gone;
         left -= gone;
     }
-    // Then remove available old pods down to the minimum (`scaleDownOldReplicaSetsForRollingUpdate`).
+    // Remove available old pods down to the minimum availability (`scaleDownOldReplicaSetsForRollingUpdate`).
     let available = new.available + old.iter().map(|part| part.available).sum::<u32>();
     let mut left = available.saturating_sub(min_available);
     for target in &mut targets {
@@ -70,8 +70,8 @@ pub(super) fn next_rollout_step(
         *target -= gone;
         left -= gone;
     }
-    let same = targets.iter().zip(old).all(|(target, part)| *target == part.spec);
-    if same { RolloutStep::Wait } else { RolloutStep::Old(targets) }
+    let same = targets.iter().zip(old).all(|(target, part)| *target == part.desired);
+    if same { RolloutStep::Wait } else { RolloutStep::ScaleOld(targets) }
 }
 
 /// Returns the new ReplicaSet sizes when a Deployment is scaled during a rollout. Each ReplicaSet gets a rounded,
@@ -116,7 +116,7 @@ mod tests {
     use crate::base::IntOrPercent;
 
     fn replica_counts(spec: u32, available: u32) -> ReplicaCounts {
-        ReplicaCounts { spec, available }
+        ReplicaCounts { desired: spec, available }
     }
 
     /// Reference implementation that follows `rolling.go` literally, with signed numbers and one ReplicaSet at a time.
@@ -188,8 +188,8 @@ mod tests {
                                     (replica_counts(new, new_up), [replica_counts(a, a_up), replica_counts(b, b_up)]);
                                 let mut got = vec![new, a, b];
                                 match next_rollout_step(replicas, surge, unavailable, news, &olds) {
-                                    RolloutStep::New(to) => got[0] = to,
-                                    RolloutStep::Old(to) => got[1..].copy_from_slice(&to),
+                                    RolloutStep::ScaleNew(to) => got[0] = to,
+                                    RolloutStep::ScaleOld(to) => got[1..].copy_from_slice(&to),
                                     RolloutStep::Wait => {}
                                 }
                                 let n = |x: u32| i64::from(x);

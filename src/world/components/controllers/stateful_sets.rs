@@ -31,7 +31,7 @@ impl PodsByOrdinal {
         let store = ctx.store;
         let mut identities = PodsByOrdinal { pods: vec![None; replicas as usize], condemned: Vec::new() };
         for pod in store.pods_of(app) {
-            let object = store.pods().at(*pod, manager.cursor).filter(|object| !object.gone);
+            let object = store.pods().at(*pod, manager.watch_revision).filter(|object| !object.gone);
             let (Some(object), Some(ordinal)) = (object, store.index_of(*pod)) else { continue };
             match identities.pods.get_mut(ordinal as usize) {
                 Some(place) => *place = Some((*pod, object)),
@@ -44,9 +44,14 @@ impl PodsByOrdinal {
 }
 
 /// Runs one sync of a StatefulSet: creates missing pods, deletes surplus ones, then continues any rolling update.
-pub(super) fn reconcile(app: AppId, queue: &mut Workqueue, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+pub(super) fn reconcile_stateful_set(
+    app: AppId,
+    queue: &mut Workqueue,
+    manager: &ControllerContext<'_>,
+    ctx: &mut Ctx<'_>,
+) {
     let store = ctx.store;
-    let Some(heard) = store.deployments().at(app, manager.cursor) else { return };
+    let Some(heard) = store.deployments().at(app, manager.watch_revision) else { return };
     let of_template = |set: &&SetId| store.sets().now(**set).template == heard.template;
     let Some(newest) = heard.sets.iter().find(of_template).copied() else {
         queue.record_write_sent(Key::Deployment(app));
@@ -54,7 +59,8 @@ pub(super) fn reconcile(app: AppId, queue: &mut Workqueue, manager: &ControllerC
         return manager.write_for_queue_key(Key::Deployment(app), change, ctx);
     };
     let identities = PodsByOrdinal::from_cache(app, heard.replicas, manager, ctx);
-    let mut sync = StatefulSetSync { app, newest, oldest: heard.sets[0], queue, manager, ctx };
+    let mut sync =
+        StatefulSetSync { app, update_revision: newest, oldest_revision: heard.sets[0], queue, manager, ctx };
     if sync.create_missing_pods(&identities) || sync.delete_surplus_pods(&identities) {
         return;
     }
@@ -64,22 +70,22 @@ pub(super) fn reconcile(app: AppId, queue: &mut Workqueue, manager: &ControllerC
 struct StatefulSetSync<'s, 'd, 'c> {
     app: AppId,
     /// The revision of the desired pod template.
-    newest: SetId,
+    update_revision: SetId,
     /// The revision for ordinals below `partition`. A partitioned rollout never completes, so this is the oldest
     /// revision.
-    oldest: SetId,
+    oldest_revision: SetId,
     queue: &'s mut Workqueue,
     manager: &'s ControllerContext<'d>,
     ctx: &'s mut Ctx<'c>,
 }
 
 impl StatefulSetSync<'_, '_, '_> {
-    fn write(&mut self, change: Change) {
+    fn send_write(&mut self, change: Change) {
         self.queue.record_write_sent(Key::Deployment(self.app));
         self.manager.write_for_queue_key(Key::Deployment(self.app), change, self.ctx);
     }
     fn delete_pod(&mut self, pod: PodId) {
-        self.write(Change::DeletePod { pod, grace: None });
+        self.send_write(Change::DeletePod { pod, grace: None });
     }
     fn is_parallel_policy(&self) -> bool {
         matches!(self.ctx.spec.apps[self.app].kind, WorkloadKind::StatefulSet { parallel: true })
@@ -89,7 +95,7 @@ impl StatefulSetSync<'_, '_, '_> {
     fn revision_for(&self, ordinal: u32) -> SetId {
         let rollout = &self.ctx.spec.apps[self.app].rollout;
         let held = rollout.kind == RolloutKind::RollingUpdate && ordinal < rollout.partition;
-        if held { self.oldest } else { self.newest }
+        if held { self.oldest_revision } else { self.update_revision }
     }
 
     /// Creates missing pods and deletes finished ones in ordinal order. Returns true if the sync must stop and wait.
@@ -99,7 +105,7 @@ impl StatefulSetSync<'_, '_, '_> {
             let ordinal = ordinal as u32;
             let waits = match place {
                 None => {
-                    self.write(Change::CreatePodAt { set: self.revision_for(ordinal), index: ordinal });
+                    self.send_write(Change::CreatePodAt { set: self.revision_for(ordinal), index: ordinal });
                     true
                 }
                 Some((pod, object)) if is_terminal_phase(object.phase) => {
@@ -143,11 +149,14 @@ impl StatefulSetSync<'_, '_, '_> {
         }
         for place in by_ordinal.pods[from..].iter().rev() {
             let Some((pod, object)) = place else { return };
-            if object.set != self.newest && object.deleting.is_none() {
+            if object.set != self.update_revision && object.deleting.is_none() {
                 return self.delete_pod(*pod);
             }
-            let waits =
-                if behaviour.sets_await_availability { !self.is_available(object) } else { !is_healthy(object) };
+            let waits = if behaviour.sets_await_availability {
+                !self.is_available(object)
+            } else {
+                !is_running_and_healthy(object)
+            };
             if waits {
                 return;
             }
@@ -164,7 +173,7 @@ impl StatefulSetSync<'_, '_, '_> {
         let mut allowed = limit.saturating_sub(available.iter().filter(|available| !**available).count());
         for (place, available) in by_ordinal.pods.iter().zip(available).skip(from).rev() {
             let Some((pod, object)) = place else { continue };
-            if object.set == self.newest || object.deleting.is_some() {
+            if object.set == self.update_revision || object.deleting.is_some() {
                 continue;
             }
             if broken_first && !available {
@@ -179,17 +188,17 @@ impl StatefulSetSync<'_, '_, '_> {
     /// Whether the pod has been healthy for `minReadySeconds`. If it is still waiting for that, schedules a recheck.
     fn is_available(&mut self, object: &PodObject) -> bool {
         let at = object.ready_since + self.ctx.spec.apps[self.app].rollout.min_ready;
-        if !is_healthy(object) {
+        if !is_running_and_healthy(object) {
             return false;
         }
         if at > self.ctx.now {
-            let recheck = ControllersEvent::RolloutRecheck { master: self.manager.master, app: self.app };
+            let recheck = ControllersEvent::RolloutRecheck { master: self.manager.control_plane_node, app: self.app };
             self.ctx.at(at, Event::Controllers(recheck));
         }
         at <= self.ctx.now
     }
 }
 
-fn is_healthy(object: &PodObject) -> bool {
-    object.phase == Phase::Running && object.is_healthy()
+fn is_running_and_healthy(pod: &PodObject) -> bool {
+    pod.phase == Phase::Running && pod.is_healthy()
 }

@@ -16,12 +16,12 @@ use crate::world::store::Change;
 
 /// Delay before a failed pod deletion is retried. Source: `taint_manager.go` `retries` (5 attempts, 10 ms apart); the
 /// simulation retries without limit.
-const RETRY_DELAY: Span = Span::millis(10);
+const POD_DELETE_RETRY_DELAY: Span = Span::millis(10);
 
 /// The taint eviction controller's state: for each tainted node, when its pods are deleted.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TaintEviction {
-    due: Vec<Option<Time>>,
+    eviction_time_by_node: Vec<Option<Time>>,
 }
 
 impl TaintEviction {
@@ -47,7 +47,7 @@ impl TaintEviction {
         }
         let out_of_service = manager.cached_node(node, ctx).is_some_and(|object| object.out_of_service);
         for (pod, object) in cached_pods_on(node, manager, ctx) {
-            if ctx.store.layout().workload(object.app).tolerates_unreachable && !out_of_service {
+            if ctx.store.layout().workload_layout(object.app).tolerates_unreachable && !out_of_service {
                 continue;
             }
             // DaemonSet pods tolerate these taints indefinitely (`util/daemonset_util.go`).
@@ -58,19 +58,19 @@ impl TaintEviction {
     }
     /// Schedules a retry after deleting a pod from the node failed.
     pub(super) fn on_delete_failed(&mut self, node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        let at = ctx.now + RETRY_DELAY;
+        let at = ctx.now + POD_DELETE_RETRY_DELAY;
         if self.eviction_time_mut(node).is_some_and(|due| due <= ctx.now) {
             self.schedule_eviction(node, at, manager, ctx);
         }
     }
     fn schedule_eviction(&mut self, node: NodeId, at: Time, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         *self.eviction_time_mut(node) = Some(at);
-        ctx.at(at, Event::Controllers(ControllersEvent::EvictFrom { master: manager.master, node }));
+        ctx.at(at, Event::Controllers(ControllersEvent::EvictFrom { master: manager.control_plane_node, node }));
     }
     fn eviction_time_mut(&mut self, node: NodeId) -> &mut Option<Time> {
-        if self.due.len() <= node.index() {
-            self.due.resize(node.index() + 1, None);
+        if self.eviction_time_by_node.len() <= node.index() {
+            self.eviction_time_by_node.resize(node.index() + 1, None);
         }
-        &mut self.due[node.index()]
+        &mut self.eviction_time_by_node[node.index()]
     }
 }

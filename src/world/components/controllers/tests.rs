@@ -12,16 +12,16 @@ use crate::world::testkit::{FakeCluster, small_spec};
 struct Harness {
     fake: FakeCluster,
     controllers: Controllers,
-    told: Revision,
-    kubelets: bool,
+    delivered_revision: Revision,
+    kubelets_enabled: bool,
     /// If set, every controller write fails with this error.
-    broken: Option<ApiError>,
+    injected_write_error: Option<ApiError>,
     writes: Vec<(Time, Change)>,
     /// The minimum number of Ready pods and the maximum number of non-terminating pods that the first workload has had.
-    range: (usize, usize),
+    min_ready_and_max_pods: (usize, usize),
 }
 
-const INITIAL_VERSION: Version = Version::new(1, 20, 2);
+const INITIAL_KUBERNETES_VERSION: Version = Version::new(1, 20, 2);
 
 impl Harness {
     /// Creates a steady-state cluster of `nodes` nodes with all pods Ready. Node `i` is in zone `i % zones`. There are
@@ -36,11 +36,11 @@ impl Harness {
         let mut play = Harness {
             fake,
             controllers,
-            told: Revision(0),
-            kubelets: true,
-            broken: None,
+            delivered_revision: Revision(0),
+            kubelets_enabled: true,
+            injected_write_error: None,
             writes: Vec::new(),
-            range: (usize::MAX, 0),
+            min_ready_and_max_pods: (usize::MAX, 0),
         };
         for node in 0..nodes {
             play.add_node(ZoneId(node % zones));
@@ -65,18 +65,18 @@ impl Harness {
             play.apply_to_store(change);
         }
         play.controllers.begin(MasterId(0), &mut play.fake.ctx());
-        play.told = play.fake.store.revision();
+        play.delivered_revision = play.fake.store.revision();
         play
     }
     fn add_node(&mut self, zone: ZoneId) -> NodeId {
         let node = self.fake.store.add_machine(NodeObject::unregistered());
         self.fake.net.add(true);
         let phase = Span::millis(700 * u64::from(node.0 % 14));
-        self.fake.pulses.add(Time::ZERO + phase);
-        self.fake.pulses.set(node, true, self.fake.now);
+        self.fake.node_heartbeats.add(Time::ZERO + phase);
+        self.fake.node_heartbeats.set(node, true, self.fake.now);
         let name = Name::new("node").part(u64::from(node.0));
         self.controllers.add_node(node, name, Some(PoolId(0)), zone.0, &mut self.fake.ctx());
-        self.apply_to_store(Change::RegisterNode { node, version: INITIAL_VERSION });
+        self.apply_to_store(Change::RegisterNode { node, version: INITIAL_KUBERNETES_VERSION });
         self.apply_to_store(Change::NodeStatus { node, ready: NodeReady::True });
         self.apply_to_store(Change::NodeTaints { node, no_schedule: false, no_execute: false });
         node
@@ -91,34 +91,34 @@ impl Harness {
         result
     }
     fn stop_heartbeats(&mut self, node: NodeId) {
-        self.fake.pulses.set(node, false, self.fake.now);
+        self.fake.node_heartbeats.set(node, false, self.fake.now);
         self.controllers.pulse(node, false, &mut self.fake.ctx());
     }
-    /// Runs the simulation until time `end_time`, in seconds.
-    fn run_until(&mut self, end_time: u64) {
-        let end_time = Time::ZERO + Span::secs(end_time);
+    /// Runs the simulation until time `end_secs`, in seconds.
+    fn run_until(&mut self, end_secs: u64) {
+        let end_secs = Time::ZERO + Span::secs(end_secs);
         self.flush_writes();
-        while self.fake.out.queue.next_time().is_some_and(|at| at <= end_time) {
-            let popped = self.fake.out.queue.pop().expect("one is pending");
+        while self.fake.effects.queue.next_time().is_some_and(|at| at <= end_secs) {
+            let popped = self.fake.effects.queue.pop().expect("one is pending");
             self.fake.now = popped.at;
             if let Event::Controllers(event) = popped.event {
                 self.controllers.step(event, &mut self.fake.ctx());
             }
             self.flush_writes();
         }
-        self.fake.now = end_time;
+        self.fake.now = end_secs;
     }
     /// Applies and answers pending writes and delivers their watch events, until nothing more happens at the current
     /// time.
     fn flush_writes(&mut self) {
         loop {
-            let requests = std::mem::take(&mut self.fake.out.requests);
+            let requests = std::mem::take(&mut self.fake.effects.requests);
             let news = self.fake.store.revision();
-            if requests.is_empty() && news == self.told {
+            if requests.is_empty() && news == self.delivered_revision {
                 break;
             }
             for request in requests {
-                let result = match self.broken {
+                let result = match self.injected_write_error {
                     Some(error) => Err(error),
                     None => self.fake.store.apply(&request.change, self.fake.now).map(|_| ()),
                 };
@@ -132,14 +132,21 @@ impl Harness {
                     self.controllers.step(answer, &mut self.fake.ctx());
                 }
             }
-            let live = self.pods().into_iter().map(|pod| self.fake.store.pods().now(pod)).filter(|pod| pod.is_live());
+            let live = self
+                .first_workload_pods()
+                .into_iter()
+                .map(|pod| self.fake.store.pods().now(pod))
+                .filter(|pod| pod.is_live());
             let (live, healthy) = live.fold((0, 0), |sum, pod| (sum.0 + 1, sum.1 + usize::from(pod.ready)));
-            self.range = (self.range.0.min(healthy), self.range.1.max(live));
-            if self.kubelets {
+            self.min_ready_and_max_pods =
+                (self.min_ready_and_max_pods.0.min(healthy), self.min_ready_and_max_pods.1.max(live));
+            if self.kubelets_enabled {
                 self.simulate_kubelets();
             }
-            let (from, to) =
-                (std::mem::replace(&mut self.told, self.fake.store.revision()), self.fake.store.revision());
+            let (from, to) = (
+                std::mem::replace(&mut self.delivered_revision, self.fake.store.revision()),
+                self.fake.store.revision(),
+            );
             for master in 0..2 {
                 self.fake.watches.cursor_mut(ClientId(master)).revision = to;
                 self.controllers.heard(MasterId(master), from, to, &mut self.fake.ctx());
@@ -166,7 +173,7 @@ impl Harness {
             }
         }
     }
-    fn pods(&self) -> Vec<PodId> {
+    fn first_workload_pods(&self) -> Vec<PodId> {
         self.fake.store.pods_of(AppId(0)).to_vec()
     }
     fn write_times(&self, matches_write: impl Fn(&Change) -> bool) -> Vec<Time> {
@@ -182,22 +189,22 @@ impl Harness {
 
 fn spec_with_replicas(replicas: u32) -> Spec {
     let mut spec = small_spec();
-    spec.control_plane.from = INITIAL_VERSION;
+    spec.control_plane.from = INITIAL_KUBERNETES_VERSION;
     spec.apps.iter_mut().for_each(|app| app.replicas = replicas);
     spec
 }
 
-fn secs(at: Time) -> f64 {
+fn time_as_secs(at: Time) -> f64 {
     at.secs_f64()
 }
 
 #[test]
 fn an_idle_cluster_schedules_no_events_and_makes_no_writes() {
     let mut play = Harness::new(spec_with_replicas(6), 3, 1, 1);
-    assert!(play.fake.out.queue.is_empty());
+    assert!(play.fake.effects.queue.is_empty());
     play.run_until(3600);
     assert!(play.writes.is_empty(), "{:?}", play.writes);
-    assert_eq!(play.fake.out.queue.pushed(), 0);
+    assert_eq!(play.fake.effects.queue.pushed(), 0);
     let budget = play.fake.store.budgets().now(BudgetId(0));
     assert_eq!((budget.allowed, budget.healthy, budget.desired, budget.expected), (1, 6, 5, 6));
 }
@@ -213,24 +220,27 @@ fn a_controller_event_stays_within_its_size_limit() {
 fn an_evicted_pod_is_replaced_loses_its_endpoint_and_the_pdb_recovers() {
     let mut play = Harness::new(spec_with_replicas(6), 3, 1, 1);
     play.run_until(10);
-    let pod = play.pods()[0];
-    play.kubelets = false;
+    let pod = play.first_workload_pods()[0];
+    play.kubelets_enabled = false;
     assert_eq!(play.write(Change::Evict { pod, grace: None }), Ok(()));
-    assert_eq!(play.write(Change::Evict { pod: play.pods()[1], grace: None }), Err(ApiError::TooManyRequests));
+    assert_eq!(
+        play.write(Change::Evict { pod: play.first_workload_pods()[1], grace: None }),
+        Err(ApiError::TooManyRequests)
+    );
     play.run_until(11);
     assert_eq!(play.endpoint(pod), Endpoint::Terminating);
-    assert_eq!(play.pods().len(), 7, "the terminating pod and its replacement");
+    assert_eq!(play.first_workload_pods().len(), 7, "the terminating pod and its replacement");
     assert_eq!(play.fake.store.budgets().now(BudgetId(0)).allowed, 0);
-    play.kubelets = true;
+    play.kubelets_enabled = true;
     play.flush_writes();
     play.simulate_kubelets();
     play.run_until(12);
-    assert_eq!(play.pods().len(), 6);
+    assert_eq!(play.first_workload_pods().len(), 6);
     assert_eq!(play.endpoint(pod), Endpoint::Absent);
     let budget = play.fake.store.budgets().now(BudgetId(0));
     assert_eq!((budget.allowed, budget.disrupted.len()), (1, 0));
     play.run_until(1000);
-    assert!(play.fake.out.queue.is_empty(), "quiet again");
+    assert!(play.fake.effects.queue.is_empty(), "quiet again");
 }
 
 #[test]
@@ -246,7 +256,7 @@ fn two_concurrent_drains_respect_the_pdb_and_both_finish() {
             for pod in play.fake.store.pods_on(NodeId(node)).to_vec() {
                 refused += u32::from(play.write(Change::Evict { pod, grace: None }).is_err());
                 let healthy = |pod: &PodId| play.fake.store.pods().now(*pod).is_healthy();
-                assert!(play.pods().iter().filter(|pod| healthy(pod)).count() >= 8);
+                assert!(play.first_workload_pods().iter().filter(|pod| healthy(pod)).count() >= 8);
             }
         }
         play.run_until(second);
@@ -285,7 +295,8 @@ fn a_dead_node_is_detected_in_30_to_45_s_and_its_pods_are_marked_not_ready() {
         play.stop_heartbeats(NodeId(1));
         play.run_until(200);
         assert_eq!(play.node(1).ready, NodeReady::Unknown);
-        let found = secs(play.write_times(|change| matches!(change, Change::NodeStatus { .. }))[0]) - secs(struck);
+        let found = time_as_secs(play.write_times(|change| matches!(change, Change::NodeStatus { .. }))[0])
+            - time_as_secs(struck);
         (first, last, sum) = (first.min(found), last.max(found), sum + found);
         for pod in play.fake.store.pods_on(NodeId(1)) {
             assert_eq!(play.endpoint(*pod), Endpoint::Absent);
@@ -302,7 +313,7 @@ fn simulating_every_node_health_check_gives_the_same_detection_time() {
         let run = |eager: bool| {
             let mut play = Harness::new(spec_with_replicas(6), 4, 2, seed);
             let manager = play.controllers.managers[MasterId(0)].as_deref_mut().expect("it leads");
-            manager.nodes.eager = eager;
+            manager.nodes.runs_every_check = eager;
             if eager {
                 let (manager, machines) = play.controllers.active_manager(MasterId(0)).expect("it leads");
                 manager.schedule_node_health_check(machines, &mut play.fake.ctx());
@@ -312,7 +323,7 @@ fn simulating_every_node_health_check_gives_the_same_detection_time() {
             play.run_until(53 + seed);
             play.stop_heartbeats(NodeId(2));
             play.run_until(130);
-            play.fake.pulses.set(NodeId(1), true, play.fake.now);
+            play.fake.node_heartbeats.set(NodeId(1), true, play.fake.now);
             play.write(Change::NodeStatus { node: NodeId(1), ready: NodeReady::True }).expect("it is back");
             play.run_until(400);
             play.writes
@@ -335,7 +346,7 @@ fn pods_of_a_lost_node_are_deleted_when_their_toleration_ends() {
     let deleted = play.write_times(|change| matches!(change, Change::DeletePod { .. }));
     assert_eq!(deleted.len(), 2);
     assert!(deleted.iter().all(|at| at.since(taint) == Span::secs(300)), "{taint} {deleted:?}");
-    assert_eq!(play.pods().len(), 6);
+    assert_eq!(play.first_workload_pods().len(), 6);
     assert!(play.fake.store.pods_on(NodeId(1)).is_empty());
 }
 
@@ -345,13 +356,13 @@ fn a_node_that_comes_back_loses_its_taints_and_keeps_its_pods() {
     play.run_until(100);
     play.stop_heartbeats(NodeId(1));
     play.run_until(200);
-    play.fake.pulses.set(NodeId(1), true, play.fake.now);
+    play.fake.node_heartbeats.set(NodeId(1), true, play.fake.now);
     play.write(Change::NodeStatus { node: NodeId(1), ready: NodeReady::True }).expect("it is back");
     play.run_until(1000);
     let node = play.node(1);
     assert!(!node.no_schedule && node.no_execute.is_none());
     assert_eq!(play.fake.store.pods_on(NodeId(1)).len(), 2);
-    assert!(play.fake.out.queue.is_empty());
+    assert!(play.fake.effects.queue.is_empty());
 }
 
 /// When every zone is fully disrupted, all pods are marked not Ready but none is evicted (`handleDisruption`).
@@ -367,7 +378,7 @@ fn no_node_is_tainted_no_execute_when_all_nodes_are_unreachable() {
         assert_eq!(play.node(node).ready, NodeReady::Unknown);
         assert!(play.node(node).no_schedule && play.node(node).no_execute.is_none());
     }
-    assert!(play.pods().iter().all(|pod| play.endpoint(*pod) == Endpoint::Absent));
+    assert!(play.first_workload_pods().iter().all(|pod| play.endpoint(*pod) == Endpoint::Absent));
     assert!(play.write_times(|change| matches!(change, Change::DeletePod { .. })).is_empty());
 }
 
@@ -377,7 +388,7 @@ fn no_node_is_tainted_no_execute_when_all_nodes_are_unreachable() {
 fn a_terminated_instance_has_its_node_and_then_its_pods_deleted() {
     let mut play = Harness::new(spec_with_replicas(6), 3, 1, 9);
     play.run_until(100);
-    play.kubelets = false;
+    play.kubelets_enabled = false;
     play.stop_heartbeats(NodeId(1));
     play.controllers.machine_gone(NodeId(1), &mut play.fake.ctx());
     play.run_until(300);
@@ -395,21 +406,21 @@ fn controllers_do_nothing_until_a_new_leader_takes_over() {
     let mut play = Harness::new(spec_with_replicas(6), 3, 1, 2);
     play.run_until(100);
     play.controllers.signal(MasterId(0), Signal::Kill, &mut play.fake.ctx());
-    play.kubelets = false;
-    let pod = play.pods()[0];
+    play.kubelets_enabled = false;
+    let pod = play.first_workload_pods()[0];
     assert_eq!(play.write(Change::Evict { pod, grace: None }), Ok(()));
     play.run_until(112);
     assert_eq!(play.endpoint(pod), Endpoint::Ready, "the endpoint of a pod that is being deleted");
-    assert_eq!(play.pods().len(), 6);
+    assert_eq!(play.first_workload_pods().len(), 6);
     play.run_until(130);
     assert_eq!(play.controllers.leader(), Some(MasterId(1)));
     assert_eq!(play.endpoint(pod), Endpoint::Terminating);
-    assert_eq!(play.pods().len(), 7);
+    assert_eq!(play.first_workload_pods().len(), 7);
     let first = play.write_times(|change| !matches!(change, Change::Lease { .. }))[0];
     let taken = play.write_times(|change| matches!(change, Change::Lease { .. }))[0];
     assert!(first.since(taken) >= Span::secs(2), "caches first: {taken} {first}");
     play.run_until(2000);
-    assert!(play.fake.out.queue.is_empty(), "quiet again");
+    assert!(play.fake.effects.queue.is_empty(), "quiet again");
 }
 
 #[test]
@@ -429,18 +440,26 @@ fn a_rollout_replaces_every_pod_and_respects_max_unavailable() {
     for replicas in [1, 2, 3, 10, 37] {
         let mut play = Harness::new(spec_with_replicas(replicas), 3, 1, 2);
         play.run_until(10);
-        let before = play.pods();
+        let before = play.first_workload_pods();
         let (surge, unavailable) = (replicas.div_ceil(4) as usize, replicas as usize / 4);
         play.write(Change::NewTemplate { app: AppId(0) }).expect("a new template");
         play.run_until(100);
-        let after = play.pods();
+        let after = play.first_workload_pods();
         assert_eq!(after.len(), before.len());
-        assert!(play.range.0 >= before.len() - unavailable, "{:?} of {replicas}", play.range);
-        assert!(play.range.1 <= before.len() + surge, "{:?} of {replicas}", play.range);
+        assert!(
+            play.min_ready_and_max_pods.0 >= before.len() - unavailable,
+            "{:?} of {replicas}",
+            play.min_ready_and_max_pods
+        );
+        assert!(
+            play.min_ready_and_max_pods.1 <= before.len() + surge,
+            "{:?} of {replicas}",
+            play.min_ready_and_max_pods
+        );
         assert!(after.iter().all(|pod| !before.contains(pod)));
         assert!(after.iter().all(|pod| play.endpoint(*pod) == Endpoint::Ready));
         play.run_until(800);
-        assert!(play.fake.out.queue.is_empty(), "quiet again, the progress deadline behind it");
+        assert!(play.fake.effects.queue.is_empty(), "quiet again, the progress deadline behind it");
     }
 }
 
@@ -450,17 +469,17 @@ fn a_rollout_replaces_every_pod_and_respects_max_unavailable() {
 fn failed_writes_are_retried_with_backoff_until_the_api_recovers() {
     let mut play = Harness::new(spec_with_replicas(16), 3, 1, 2);
     play.run_until(10);
-    play.broken = Some(ApiError::Unavailable);
-    for pod in play.pods().into_iter().take(8) {
+    play.injected_write_error = Some(ApiError::Unavailable);
+    for pod in play.first_workload_pods().into_iter().take(8) {
         play.apply_to_store(Change::RemovePod { pod });
     }
     play.run_until(12);
     let tries = play.write_times(|change| matches!(change, Change::CreatePod { .. }));
     assert!((8..=11).contains(&tries.len()), "5 ms doubled for two seconds: {}", tries.len());
-    play.broken = None;
+    play.injected_write_error = None;
     play.writes.clear();
     play.run_until(30);
-    assert_eq!(play.pods().len(), 16);
+    assert_eq!(play.first_workload_pods().len(), 16);
     assert_eq!(play.write_times(|change| matches!(change, Change::CreatePod { .. })).len(), 8);
 }
 
@@ -483,16 +502,16 @@ fn a_node_that_recovers_before_it_is_marked_unknown_is_not_tainted() {
     let mut play = Harness::new(spec_with_replicas(6), 3, 1, 5);
     play.run_until(100);
     play.stop_heartbeats(NodeId(1));
-    play.broken = Some(ApiError::Unavailable);
+    play.injected_write_error = Some(ApiError::Unavailable);
     while play.write_times(|change| matches!(change, Change::NodeStatus { .. })).is_empty() {
         let next = play.fake.now.nanos() / 1_000_000_000 + 1;
         play.run_until(next);
     }
-    play.fake.pulses.set(NodeId(1), true, play.fake.now);
-    play.broken = None;
+    play.fake.node_heartbeats.set(NodeId(1), true, play.fake.now);
+    play.injected_write_error = None;
     play.run_until(1000);
     assert!(play.node(1).no_execute.is_none() && play.node(1).ready == NodeReady::True);
-    assert!(play.fake.out.queue.is_empty());
+    assert!(play.fake.effects.queue.is_empty());
     play.stop_heartbeats(NodeId(1));
     play.run_until(1100);
     assert_eq!(play.node(1).ready, NodeReady::Unknown, "the next silence is found");
@@ -503,30 +522,29 @@ fn a_node_that_recovers_before_it_is_marked_unknown_is_not_tainted() {
 fn a_conflicting_pdb_status_write_is_retried() {
     let mut play = Harness::new(spec_with_replicas(6), 3, 1, 5);
     play.run_until(10);
-    let pod = play.pods()[0];
+    let pod = play.first_workload_pods()[0];
     play.write(Change::Evict { pod, grace: None }).expect("granted");
-    play.broken = Some(ApiError::Conflict);
+    play.injected_write_error = Some(ApiError::Conflict);
     play.run_until(11);
     assert!(play.write_times(|change| matches!(change, Change::BudgetStatus { .. })).len() > 3);
-    play.broken = None;
+    play.injected_write_error = None;
     play.run_until(20);
     assert_eq!(play.fake.store.budgets().now(BudgetId(0)).allowed, 1);
 }
 
-/// A relist after a lost watch has the same effect as the missed watch events.
 #[test]
 fn a_relist_makes_up_for_missed_watch_events() {
     let mut play = Harness::new(spec_with_replicas(6), 3, 1, 5);
     play.run_until(10);
-    for pod in play.pods().into_iter().take(3) {
+    for pod in play.first_workload_pods().into_iter().take(3) {
         play.apply_to_store(Change::RemovePod { pod });
     }
     let now = play.fake.store.revision();
-    play.told = now;
+    play.delivered_revision = now;
     play.fake.watches.cursor_mut(ClientId(0)).revision = now;
     play.controllers.listed(MasterId(0), now, &mut play.fake.ctx());
     play.run_until(20);
-    assert_eq!(play.pods().len(), 6);
-    assert!(play.pods().iter().all(|pod| play.endpoint(*pod) == Endpoint::Ready));
-    assert!(play.fake.out.queue.is_empty());
+    assert_eq!(play.first_workload_pods().len(), 6);
+    assert!(play.first_workload_pods().iter().all(|pod| play.endpoint(*pod) == Endpoint::Ready));
+    assert!(play.fake.effects.queue.is_empty());
 }

@@ -23,18 +23,18 @@ use crate::world::store::{Change, PodObject};
 const MAX_WAIT_FOR_UNMOUNT: Span = Span::mins(6);
 /// Period of the attach/detach reconciler, which delays each operation and retry.
 /// Source: `attach_detach_controller.go` ReconcilerLoopPeriod.
-const RECONCILE_PERIOD: Span = Span::millis(100);
+const ATTACH_DETACH_LOOP_PERIOD: Span = Span::millis(100);
 
 /// Initial and maximum backoff after a failed detach. The backoff doubles after each failure.
 /// Source: `pkg/util/goroutinemap/exponentialbackoff/exponential_backoff.go`.
-const DETACH_BACKOFF: (Span, Span) = (Span::millis(500), Span::secs(122));
+const DETACH_BACKOFF_BASE_AND_MAX: (Span, Span) = (Span::millis(500), Span::secs(122));
 
 /// Returns the first retry at or after `now` of a detach that first failed at `first_attempt_at`.
 fn next_detach_retry(first_attempt_at: Time, now: Time) -> Time {
-    let (mut at, mut pause) = (first_attempt_at, DETACH_BACKOFF.0);
+    let (mut at, mut pause) = (first_attempt_at, DETACH_BACKOFF_BASE_AND_MAX.0);
     while at < now {
         at += pause;
-        pause = (pause * 2).min(DETACH_BACKOFF.1);
+        pause = (pause * 2).min(DETACH_BACKOFF_BASE_AND_MAX.1);
     }
     at
 }
@@ -49,48 +49,52 @@ enum VolumeOperation {
     /// The cloud provider is detaching the volume, and finishes at this time.
     Detaching(Time),
     /// The cloud provider has been failing to detach the volume since this time.
-    Hanging(Time),
+    DetachStuck(Time),
     /// Waiting for the node to report the volume unmounted. It is force-detached at this time.
-    Waiting(Time),
+    AwaitingUnmount(Time),
 }
 
-/// The state of the attach/detach controller.
 #[derive(Clone, Debug, Default)]
 pub(super) struct AttachDetachController {
-    work: Vec<VolumeOperation>,
+    current_operations: Vec<VolumeOperation>,
     /// Number of attach and detach operations so far for each volume. Seeds the random sample of each duration.
-    operations: Vec<u64>,
+    operation_counts: Vec<u64>,
 }
 
 impl AttachDetachController {
     /// Starts attaching or detaching the volume if necessary, after a change to the volume or to a pod that uses it.
     pub(super) fn reconcile(&mut self, volume: VolumeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        if self.work.len() <= volume.index() {
-            self.work.resize(volume.index() + 1, VolumeOperation::None);
-            self.operations.resize(volume.index() + 1, 0);
+        if self.current_operations.len() <= volume.index() {
+            self.current_operations.resize(volume.index() + 1, VolumeOperation::None);
+            self.operation_counts.resize(volume.index() + 1, 0);
         }
         let object = *ctx.store.volume(volume);
-        let work = self.work[volume.index()];
-        let users = nodes_using(volume, manager, ctx);
+        let work = self.current_operations[volume.index()];
+        let users = nodes_using_volume(volume, manager, ctx);
         let holds = |node| object.mounted && !manager.is_out_of_service(node, ctx);
         match (object.attached, work) {
-            (_, VolumeOperation::Attaching(..) | VolumeOperation::Detaching(_) | VolumeOperation::Hanging(_)) => {}
+            (_, VolumeOperation::Attaching(..) | VolumeOperation::Detaching(_) | VolumeOperation::DetachStuck(_)) => {}
             (Some(node), _) if users.iter().any(|(on, _)| *on == node) => {
-                self.work[volume.index()] = VolumeOperation::None
+                self.current_operations[volume.index()] = VolumeOperation::None
             }
-            (Some(node), VolumeOperation::Waiting(until)) if until > ctx.now && holds(node) => {}
+            (Some(node), VolumeOperation::AwaitingUnmount(until)) if until > ctx.now && holds(node) => {}
             (Some(node), VolumeOperation::None) if holds(node) => {
-                self.start_operation(volume, VolumeOperation::Waiting(ctx.now + MAX_WAIT_FOR_UNMOUNT), manager, ctx);
+                self.start_operation(
+                    volume,
+                    VolumeOperation::AwaitingUnmount(ctx.now + MAX_WAIT_FOR_UNMOUNT),
+                    manager,
+                    ctx,
+                );
             }
             (Some(_), _) => {
-                let at = ctx.now + RECONCILE_PERIOD + self.sample_duration(volume, false, ctx);
+                let at = ctx.now + ATTACH_DETACH_LOOP_PERIOD + self.sample_operation_duration(volume, false, ctx);
                 self.start_operation(volume, VolumeOperation::Detaching(at), manager, ctx);
             }
             (None, _) => {
-                self.work[volume.index()] = VolumeOperation::None;
+                self.current_operations[volume.index()] = VolumeOperation::None;
                 // Do not attach a volume for a pod that is being deleted (`DetermineVolumeAction`).
                 if let Some((node, _)) = users.iter().find(|(_, live)| *live) {
-                    let at = ctx.now + RECONCILE_PERIOD + self.sample_duration(volume, true, ctx);
+                    let at = ctx.now + ATTACH_DETACH_LOOP_PERIOD + self.sample_operation_duration(volume, true, ctx);
                     self.start_operation(volume, VolumeOperation::Attaching(*node, at), manager, ctx);
                 }
             }
@@ -99,33 +103,33 @@ impl AttachDetachController {
 
     /// Handles the end of the volume's attach, detach or wait for unmount, and writes the result to the API server.
     pub(super) fn finish_operation(&mut self, volume: VolumeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        let Some(work) = self.work.get(volume.index()).copied() else { return };
+        let Some(work) = self.current_operations.get(volume.index()).copied() else { return };
         let change = match work {
             VolumeOperation::Attaching(node, at) if at == ctx.now => Change::AttachVolume { volume, node },
             VolumeOperation::Detaching(at) if at == ctx.now => {
                 let node = ctx.store.volume(volume).attached;
-                if node.is_some_and(|node| manager.machines[node].holds_volumes) {
-                    self.work[volume.index()] = VolumeOperation::Hanging(at);
+                if node.is_some_and(|node| manager.instances[node].volume_detach_hangs) {
+                    self.current_operations[volume.index()] = VolumeOperation::DetachStuck(at);
                     return;
                 }
                 Change::DetachVolume { volume }
             }
-            VolumeOperation::Waiting(at) if at == ctx.now => return self.reconcile(volume, manager, ctx),
+            VolumeOperation::AwaitingUnmount(at) if at == ctx.now => return self.reconcile(volume, manager, ctx),
             VolumeOperation::None
             | VolumeOperation::Attaching(..)
             | VolumeOperation::Detaching(_)
-            | VolumeOperation::Waiting(_)
-            | VolumeOperation::Hanging(_) => return,
+            | VolumeOperation::AwaitingUnmount(_)
+            | VolumeOperation::DetachStuck(_) => return,
         };
-        self.work[volume.index()] = VolumeOperation::None;
-        manager.write_for_node(UnqueuedWrite::Volume, NodeId(volume.0), change, ctx);
+        self.current_operations[volume.index()] = VolumeOperation::None;
+        manager.write_for_node(UnqueuedWrite::VolumeAttachDetach, NodeId(volume.0), change, ctx);
     }
 
     /// Resumes the node's hanging detach operations, each at its next retry.
     pub(super) fn resume_detaches(&mut self, node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        for index in 0..self.work.len() {
+        for index in 0..self.current_operations.len() {
             let volume = VolumeId::from_index(index);
-            let VolumeOperation::Hanging(since) = self.work[index] else { continue };
+            let VolumeOperation::DetachStuck(since) = self.current_operations[index] else { continue };
             if ctx.store.volume(volume).attached == Some(node) {
                 self.start_operation(
                     volume,
@@ -149,31 +153,31 @@ impl AttachDetachController {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        self.work[volume.index()] = operation;
-        let (VolumeOperation::Attaching(_, at) | VolumeOperation::Detaching(at) | VolumeOperation::Waiting(at)) =
+        self.current_operations[volume.index()] = operation;
+        let (VolumeOperation::Attaching(_, at) | VolumeOperation::Detaching(at) | VolumeOperation::AwaitingUnmount(at)) =
             operation
         else {
             return;
         };
-        ctx.at(at, Event::Controllers(ControllersEvent::Volume { master: manager.master, volume }));
+        ctx.at(at, Event::Controllers(ControllersEvent::Volume { master: manager.control_plane_node, volume }));
     }
 
-    fn sample_duration(&mut self, volume: VolumeId, attach: bool, ctx: &Ctx<'_>) -> Span {
-        let count = &mut self.operations[volume.index()];
+    fn sample_operation_duration(&mut self, volume: VolumeId, is_attach: bool, ctx: &Ctx<'_>) -> Span {
+        let count = &mut self.operation_counts[volume.index()];
         *count += 1;
         let app = ctx.spec.apps.ids().filter(|app| ctx.spec.apps[*app].volume.is_some());
         let asked = app
             .filter(|app| ctx.store.is_volume_of(*app, volume))
             .find_map(|app| Some((Name::new(&ctx.spec.apps[app].name), ctx.spec.apps[app].volume?)));
         let Some((name, asked)) = asked else { return Span::ZERO };
-        let time = if attach { asked.attach } else { asked.detach };
+        let time = if is_attach { asked.attach } else { asked.detach };
         time.sample(&mut ctx.draw(Purpose::VolumeAttach, name.part(u64::from(volume.0)), *count))
     }
 }
 
 /// Returns the node of each bound, unfinished pod that uses the volume, with a flag that is false if the pod is being
 /// deleted.
-fn nodes_using(volume: VolumeId, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Vec<(NodeId, bool)> {
+fn nodes_using_volume(volume: VolumeId, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Vec<(NodeId, bool)> {
     let apps = ctx.spec.apps.ids().filter(|app| ctx.store.is_volume_of(*app, volume));
     let pods = apps.flat_map(|app| ctx.store.pods_of(app).iter().copied());
     let needs = |pod: &crate::world::ids::PodId| ctx.store.volume_of(*pod) == Some(volume);

@@ -62,9 +62,9 @@ impl ControllerKind {
 /// The worker pools of all controllers in one controller manager process.
 #[derive(Clone, Debug, Default)]
 pub(super) struct WorkerPools {
-    at_work: [u32; ControllerKind::COUNT],
+    busy_workers: [u32; ControllerKind::COUNT],
     /// For each controller, the keys waiting for a free worker, oldest first.
-    lines: [VecDeque<Key>; ControllerKind::COUNT],
+    waiting_keys: [VecDeque<Key>; ControllerKind::COUNT],
 }
 
 impl WorkerPools {
@@ -75,10 +75,10 @@ impl WorkerPools {
         key: Key,
         limits: &ControllerLimits,
     ) -> bool {
-        let is_free = self.at_work[controller as usize] < controller.worker_count(limits);
+        let is_free = self.busy_workers[controller as usize] < controller.worker_count(limits);
         match is_free {
-            true => self.at_work[controller as usize] += 1,
-            false => self.lines[controller as usize].push_back(key),
+            true => self.busy_workers[controller as usize] += 1,
+            false => self.waiting_keys[controller as usize].push_back(key),
         }
         is_free
     }
@@ -86,8 +86,8 @@ impl WorkerPools {
     /// Called when a worker finishes an object. Returns the next waiting key for it, or frees the worker if there is
     /// none.
     pub(super) fn next_key_or_release_worker(&mut self, controller: ControllerKind) -> Option<Key> {
-        let next = self.lines[controller as usize].pop_front();
-        self.at_work[controller as usize] -= u32::from(next.is_none());
+        let next = self.waiting_keys[controller as usize].pop_front();
+        self.busy_workers[controller as usize] -= u32::from(next.is_none());
         next
     }
 }

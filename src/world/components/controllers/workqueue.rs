@@ -27,12 +27,12 @@ const RETRY_MAX_DELAY: Span = Span::secs(1000);
 struct ItemState {
     /// When the object is reconciled, or `Time::NEVER` if it is not scheduled. `Reconcile` events at other times are
     /// stale.
-    due: Time,
+    reconcile_at: Time,
     /// Whether the object's next reconcile is waiting for a retry backoff to end.
     backing_off: bool,
-    turn: WorkerAssignment,
+    worker_assignment: WorkerAssignment,
     /// Number of writes for this object that have not been answered yet.
-    busy: u32,
+    writes_in_flight: u32,
     /// Whether the object was queued again while its writes were in flight.
     dirty: bool,
     /// Whether any write of the current sync failed.
@@ -42,7 +42,7 @@ struct ItemState {
 
 impl ItemState {
     fn is_queued(&self) -> bool {
-        self.turn == WorkerAssignment::InLine || self.due != Time::NEVER && !self.backing_off
+        self.worker_assignment == WorkerAssignment::Queued || self.reconcile_at != Time::NEVER && !self.backing_off
     }
 }
 
@@ -50,18 +50,18 @@ impl ItemState {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum WorkerAssignment {
     /// The object is neither waiting for a worker nor being reconciled.
-    NotYet,
+    Unassigned,
     /// The object is waiting for a free worker, which will see all changes observed until then.
-    InLine,
+    Queued,
     /// A worker of this controller is reconciling the object.
-    Held(ControllerKind),
+    Processing(ControllerKind),
 }
 
-const IDLE_ITEM: ItemState = ItemState {
-    due: Time::NEVER,
+const IDLE_WORKQUEUE_ITEM: ItemState = ItemState {
+    reconcile_at: Time::NEVER,
     backing_off: false,
-    turn: WorkerAssignment::NotYet,
-    busy: 0,
+    worker_assignment: WorkerAssignment::Unassigned,
+    writes_in_flight: 0,
     dirty: false,
     failed: false,
     failures: 0,
@@ -79,19 +79,19 @@ pub(super) struct SyncOutcome {
 /// The work queues of all controllers in one controller manager process.
 #[derive(Clone, Debug)]
 pub(super) struct Workqueue {
-    slots: [Vec<ItemState>; 5],
+    items_by_key_kind: [Vec<ItemState>; 5],
     workers: WorkerPools,
-    apps: IdVec<AppId, Name>,
-    budgets: IdVec<BudgetId, Name>,
+    workload_names: IdVec<AppId, Name>,
+    pdb_names: IdVec<BudgetId, Name>,
 }
 
 impl Workqueue {
     pub(super) fn new(spec: &Spec) -> Workqueue {
         Workqueue {
-            slots: std::array::from_fn(|_| Vec::new()),
+            items_by_key_kind: std::array::from_fn(|_| Vec::new()),
             workers: WorkerPools::default(),
-            apps: spec.apps.iter().map(|app| Name::new(&app.name)).collect(),
-            budgets: spec.budgets.iter().map(|budget| Name::new(&budget.name)).collect(),
+            workload_names: spec.apps.iter().map(|app| Name::new(&app.name)).collect(),
+            pdb_names: spec.budgets.iter().map(|budget| Name::new(&budget.name)).collect(),
         }
     }
 
@@ -99,11 +99,11 @@ impl Workqueue {
     /// flight.
     pub(super) fn add(&mut self, key: Key, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         let slot = self.item_mut(key);
-        if slot.busy > 0 {
+        if slot.writes_in_flight > 0 {
             slot.dirty = true;
         } else if !slot.is_queued() {
-            let name = self.rng_name(key, manager, ctx);
-            let mut draw = ctx.draw(Purpose::Reconcile, name, manager.cursor.0);
+            let name = self.rng_stream_name(key, manager, ctx);
+            let mut draw = ctx.draw(Purpose::Reconcile, name, manager.watch_revision.0);
             let due = ctx.now + ctx.spec.timings.reconcile.sample(&mut draw);
             self.schedule_at(key, due, false, manager, ctx);
         }
@@ -111,47 +111,50 @@ impl Workqueue {
     /// Whether the object is already queued or marked dirty, so that `add` would have no effect.
     pub(super) fn is_queued_or_dirty(&mut self, key: Key) -> bool {
         let slot = self.item_mut(key);
-        if slot.busy > 0 { slot.dirty } else { slot.is_queued() }
+        if slot.writes_in_flight > 0 { slot.dirty } else { slot.is_queued() }
     }
     /// Returns true if the object is due now and a worker has taken it. If all workers are busy, the object waits and
     /// is later returned by [`Workqueue::next_key_for_worker`].
     pub(super) fn try_start_sync(&mut self, key: Key, ctx: &Ctx<'_>) -> bool {
         let slot = self.item_mut(key);
-        if slot.due != ctx.now {
+        if slot.reconcile_at != ctx.now {
             return false;
         }
-        slot.due = Time::NEVER;
-        // A progress deadline writes without going through the queue, so a write may already be in flight.
-        if slot.busy > 0 || slot.turn == WorkerAssignment::InLine {
-            slot.dirty |= slot.busy > 0;
+        slot.reconcile_at = Time::NEVER;
+        // The progress deadline check bypasses the work queue, so a write for this object may already be in flight.
+        if slot.writes_in_flight > 0 || slot.worker_assignment == WorkerAssignment::Queued {
+            slot.dirty |= slot.writes_in_flight > 0;
             return false;
         }
         let controller = ControllerKind::for_key(key, ctx);
         let is_taken = self.workers.assign_worker_or_queue(controller, key, &ctx.store.layout().controller_limits);
-        self.item_mut(key).turn = if is_taken { WorkerAssignment::Held(controller) } else { WorkerAssignment::InLine };
+        self.item_mut(key).worker_assignment =
+            if is_taken { WorkerAssignment::Processing(controller) } else { WorkerAssignment::Queued };
         is_taken
     }
     /// Releases the controller worker that reconciled `finished_key`, unless writes are still in flight, and returns
     /// the next key for that worker.
     pub(super) fn next_key_for_worker(&mut self, finished_key: Key) -> Option<Key> {
         let slot = self.item_mut(finished_key);
-        let (WorkerAssignment::Held(controller), 0) = (slot.turn, slot.busy) else { return None };
-        slot.turn = WorkerAssignment::NotYet;
+        let (WorkerAssignment::Processing(controller), 0) = (slot.worker_assignment, slot.writes_in_flight) else {
+            return None;
+        };
+        slot.worker_assignment = WorkerAssignment::Unassigned;
         let next = self.workers.next_key_or_release_worker(controller)?;
-        self.item_mut(next).turn = WorkerAssignment::Held(controller);
+        self.item_mut(next).worker_assignment = WorkerAssignment::Processing(controller);
         Some(next)
     }
     /// Records that a write for this object is in flight.
     pub(super) fn record_write_sent(&mut self, key: Key) {
-        self.item_mut(key).busy += 1;
+        self.item_mut(key).writes_in_flight += 1;
     }
     /// Records the response to one write for this object. After the last response, returns the
     /// outcome of the sync.
     pub(super) fn record_response(&mut self, key: Key, succeeded: bool) -> Option<SyncOutcome> {
         let slot = self.item_mut(key);
         slot.failed |= !succeeded;
-        slot.busy = slot.busy.checked_sub(1)?;
-        if slot.busy > 0 {
+        slot.writes_in_flight = slot.writes_in_flight.checked_sub(1)?;
+        if slot.writes_in_flight > 0 {
             return None;
         }
         let settled = SyncOutcome { failed: slot.failed, dirty: slot.dirty };
@@ -193,9 +196,9 @@ impl Workqueue {
         ctx: &mut Ctx<'_>,
     ) {
         let slot = self.item_mut(key);
-        if due < slot.due {
-            (slot.due, slot.backing_off) = (due, backing_off);
-            ctx.at(due, Event::Controllers(ControllersEvent::Reconcile { master: manager.master, key }));
+        if due < slot.reconcile_at {
+            (slot.reconcile_at, slot.backing_off) = (due, backing_off);
+            ctx.at(due, Event::Controllers(ControllersEvent::Reconcile { master: manager.control_plane_node, key }));
         }
     }
     fn item_mut(&mut self, key: Key) -> &mut ItemState {
@@ -206,22 +209,22 @@ impl Workqueue {
             Key::Budget(budget) => (3, budget.index()),
             Key::Taints(node) => (4, node.index()),
         };
-        let slots = &mut self.slots[queue];
+        let slots = &mut self.items_by_key_kind[queue];
         if slots.len() <= index {
-            slots.resize(index + 1, IDLE_ITEM);
+            slots.resize(index + 1, IDLE_WORKQUEUE_ITEM);
         }
         &mut slots[index]
     }
-    fn rng_name(&self, key: Key, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Name {
+    fn rng_stream_name(&self, key: Key, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Name {
         match key {
-            Key::Deployment(app) => self.apps[app].part(1),
-            Key::Endpoints(app) => self.apps[app].part(2),
+            Key::Deployment(app) => self.workload_names[app].part(1),
+            Key::Endpoints(app) => self.workload_names[app].part(2),
             Key::Set(set) => {
                 let set = ctx.store.sets().now(set);
-                self.apps[set.app].part(3).part(u64::from(set.template))
+                self.workload_names[set.app].part(3).part(u64::from(set.template))
             }
-            Key::Budget(budget) => self.budgets[budget],
-            Key::Taints(node) => manager.machines[node].name,
+            Key::Budget(budget) => self.pdb_names[budget],
+            Key::Taints(node) => manager.instances[node].name,
         }
     }
 }

@@ -14,13 +14,13 @@ const EVICTION_INTERVAL: Span = Span::secs(10);
 /// Minimum time between node evictions in a large, partially disrupted zone: `--secondary-node-eviction-rate` of 0.01.
 const SECONDARY_EVICTION_INTERVAL: Span = Span::secs(100);
 /// `--large-cluster-size-threshold`. A partially disrupted zone with at most this many nodes stops evictions entirely.
-const LARGE_ZONE_THRESHOLD: u32 = 50;
+const LARGE_ZONE_NODE_THRESHOLD: u32 = 50;
 /// Percentage of not Ready nodes at which a zone is partially disrupted: `--unhealthy-zone-threshold` of 0.55.
-const UNHEALTHY_PERCENT: u32 = 55;
+const UNHEALTHY_ZONE_THRESHOLD_PERCENT: u32 = 55;
 /// A zone is partially disrupted only if more than this many nodes are not Ready. Source: `ComputeZoneState`.
 const UNHEALTHY_NODE_THRESHOLD: u32 = 2;
 /// Interval at which the zones' eviction queues are processed. Source: `scheduler.NodeEvictionPeriod`.
-pub(super) const EVICTION_PASS_PERIOD: Span = Span::millis(100);
+pub(super) const EVICTION_QUEUE_PERIOD: Span = Span::millis(100);
 
 /// A zone's disruption level, based on how many of its nodes are not Ready.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -29,17 +29,19 @@ pub(super) enum ZoneState {
     #[default]
     Normal,
     /// Partial disruption: more than two nodes, and at least 55% of the zone's nodes, are not Ready.
-    Partial,
+    PartialDisruption,
     /// Full disruption: no node in the zone is Ready.
-    Full,
+    FullDisruption,
 }
 
 /// Returns the disruption level of a zone with the given numbers of Ready and not Ready nodes.
 pub(super) fn compute_zone_state(ready: u32, not_ready: u32) -> ZoneState {
     if ready == 0 && not_ready > 0 {
-        ZoneState::Full
-    } else if not_ready > UNHEALTHY_NODE_THRESHOLD && not_ready * 100 >= UNHEALTHY_PERCENT * (ready + not_ready) {
-        ZoneState::Partial
+        ZoneState::FullDisruption
+    } else if not_ready > UNHEALTHY_NODE_THRESHOLD
+        && not_ready * 100 >= UNHEALTHY_ZONE_THRESHOLD_PERCENT * (ready + not_ready)
+    {
+        ZoneState::PartialDisruption
     } else {
         ZoneState::Normal
     }
@@ -52,11 +54,11 @@ pub(super) struct ZoneEvictions {
     /// Nodes waiting for a NoExecute taint.
     pub(super) queue: VecDeque<NodeId>,
     /// Minimum time between two NoExecute taints, or `None` if evictions are stopped.
-    gap: Option<Span>,
+    eviction_interval: Option<Span>,
     /// When the rate limiter next has a token.
-    next_free: Time,
+    next_token_at: Time,
     /// When the queue is next scheduled to be processed, or `Time::NEVER`.
-    pub(super) pass: Time,
+    pub(super) next_queue_run_at: Time,
 }
 
 impl ZoneEvictions {
@@ -65,48 +67,48 @@ impl ZoneEvictions {
         ZoneEvictions {
             state: ZoneState::Normal,
             queue: VecDeque::new(),
-            gap: Some(EVICTION_INTERVAL),
-            next_free: Time::ZERO,
-            pass: Time::NEVER,
+            eviction_interval: Some(EVICTION_INTERVAL),
+            next_token_at: Time::ZERO,
+            next_queue_run_at: Time::NEVER,
         }
     }
     /// Sets the disruption level, and the eviction rate that follows from it for a zone of `size` nodes.
     pub(super) fn set_state_and_rate(&mut self, state: ZoneState, size: u32, now: Time) {
         self.state = state;
         let gap = match state {
-            ZoneState::Normal | ZoneState::Full => Some(EVICTION_INTERVAL),
-            ZoneState::Partial if size > LARGE_ZONE_THRESHOLD => Some(SECONDARY_EVICTION_INTERVAL),
-            ZoneState::Partial => None,
+            ZoneState::Normal | ZoneState::FullDisruption => Some(EVICTION_INTERVAL),
+            ZoneState::PartialDisruption if size > LARGE_ZONE_NODE_THRESHOLD => Some(SECONDARY_EVICTION_INTERVAL),
+            ZoneState::PartialDisruption => None,
         };
         self.swap_limiter(gap, now);
     }
     /// Stops evictions in this zone. Used when all zones are fully disrupted.
     pub(super) fn stop_evictions(&mut self, now: Time) {
-        self.state = ZoneState::Full;
+        self.state = ZoneState::FullDisruption;
         self.swap_limiter(None, now);
     }
     /// Replaces the rate limiter. The new one starts with a token only if the old one had one. Source: `SwapLimiter`.
     fn swap_limiter(&mut self, interval: Option<Span>, now: Time) {
-        if self.gap == interval {
+        if self.eviction_interval == interval {
             return;
         }
-        let waiting = self.gap.is_none() || now < self.next_free;
-        self.next_free = if waiting { now + interval.unwrap_or(Span::ZERO) } else { now };
-        self.gap = interval;
+        let waiting = self.eviction_interval.is_none() || now < self.next_token_at;
+        self.next_token_at = if waiting { now + interval.unwrap_or(Span::ZERO) } else { now };
+        self.eviction_interval = interval;
     }
     /// Returns when the first queued node can be evicted, or `None` if the queue is empty or evictions are stopped.
     pub(super) fn next_eviction_at(&self, now: Time) -> Option<Time> {
-        self.gap?;
-        (!self.queue.is_empty()).then(|| now.max(self.next_free))
+        self.eviction_interval?;
+        (!self.queue.is_empty()).then(|| now.max(self.next_token_at))
     }
     /// Removes and returns the first queued node if the rate limiter has a token.
     pub(super) fn pop_if_allowed(&mut self, now: Time) -> Option<NodeId> {
-        let gap = self.gap?;
-        if now < self.next_free {
+        let gap = self.eviction_interval?;
+        if now < self.next_token_at {
             return None;
         }
         let node = self.queue.pop_front()?;
-        self.next_free = now + gap;
+        self.next_token_at = now + gap;
         Some(node)
     }
 }
@@ -122,8 +124,8 @@ mod tests {
             for not_ready in 0..80_u32 {
                 let share = f64::from(not_ready) / f64::from(ready + not_ready).max(1.0);
                 let want = match () {
-                    () if ready == 0 && not_ready > 0 => ZoneState::Full,
-                    () if not_ready > 2 && share >= 0.55 => ZoneState::Partial,
+                    () if ready == 0 && not_ready > 0 => ZoneState::FullDisruption,
+                    () if not_ready > 2 && share >= 0.55 => ZoneState::PartialDisruption,
                     () => ZoneState::Normal,
                 };
                 assert_eq!(compute_zone_state(ready, not_ready), want, "{ready} {not_ready}");
@@ -147,13 +149,13 @@ mod tests {
         let now = Time::ZERO + Span::secs(100);
         let mut zone = ZoneEvictions::new();
         zone.queue.push_back(NodeId(0));
-        zone.set_state_and_rate(ZoneState::Partial, 50, now);
+        zone.set_state_and_rate(ZoneState::PartialDisruption, 50, now);
         assert_eq!(zone.next_eviction_at(now), None);
         zone.set_state_and_rate(ZoneState::Normal, 50, now);
         assert_eq!(zone.next_eviction_at(now), Some(now + Span::secs(10)), "a bucket that was waited for starts empty");
         let mut large = ZoneEvictions::new();
         large.queue.extend([NodeId(0), NodeId(1)]);
-        large.set_state_and_rate(ZoneState::Partial, 51, now);
+        large.set_state_and_rate(ZoneState::PartialDisruption, 51, now);
         assert_eq!(large.pop_if_allowed(now), Some(NodeId(0)));
         assert_eq!(large.next_eviction_at(now), Some(now + Span::secs(100)));
     }

@@ -1,7 +1,7 @@
 //! Tracks client writes from submission until they commit or fail. Source: etcd `server/etcdserver/v3_server.go`,
 //! `processInternalRaftRequestOnce`; `raft/node.go`, where proposals wait while no leader is known.
 
-use super::log::{Index, Term};
+use super::log::{LogIndex, Term};
 use super::member::ProcessState;
 use super::{Etcd, EtcdEvent, EtcdNotice};
 use crate::base::Time;
@@ -14,25 +14,25 @@ use crate::world::store::ApiError;
 pub(super) struct PendingWrite {
     request: RequestId,
     /// The member that received the write from the client.
-    origin: u8,
+    receiving_member: u8,
     /// When the write times out.
     deadline: Time,
     /// Whether the write's timeout event has been scheduled.
-    timed: bool,
+    timeout_scheduled: bool,
     /// Whether the write has been reported to the client as failed.
     failed: bool,
-    place: WriteProgress,
+    progress: WriteProgress,
 }
 
 /// How far a client write has progressed toward the Raft log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum WriteProgress {
     /// The write is waiting at the member that received it, because that member knows of no leader.
-    Blocked,
+    AwaitingLeader,
     /// The leader dropped the write, or its entry was overwritten. The member that received it is not notified.
-    Lost,
+    Dropped,
     /// The write was appended to a leader's log at this index and term.
-    Entry(Index, Term),
+    Appended(LogIndex, Term),
 }
 
 impl Etcd {
@@ -43,17 +43,27 @@ impl Etcd {
             return ctx.notify(Notice::Etcd(EtcdNotice::Stored(request, Err(ApiError::Refused))));
         }
         let deadline = ctx.now + self.settings.request_timeout();
-        let place = WriteProgress::Blocked;
+        let place = WriteProgress::AwaitingLeader;
         let origin = member as u8;
-        self.waiting.push(PendingWrite { request, origin, deadline, timed: false, failed: false, place });
-        self.forward_to_leader(self.waiting.len() - 1, ctx);
+        self.pending_writes.push(PendingWrite {
+            request,
+            receiving_member: origin,
+            deadline,
+            timeout_scheduled: false,
+            failed: false,
+            progress: place,
+        });
+        self.forward_to_leader(self.pending_writes.len() - 1, ctx);
     }
 
     /// Forwards the writes that were waiting at `member`, now that it knows of a leader.
     pub(super) fn forward_blocked_writes(&mut self, member: usize, ctx: &mut Ctx<'_>) {
-        for which in 0..self.waiting.len() {
-            let waiting = &self.waiting[which];
-            if usize::from(waiting.origin) == member && waiting.place == WriteProgress::Blocked && !waiting.failed {
+        for which in 0..self.pending_writes.len() {
+            let waiting = &self.pending_writes[which];
+            if usize::from(waiting.receiving_member) == member
+                && waiting.progress == WriteProgress::AwaitingLeader
+                && !waiting.failed
+            {
                 self.forward_to_leader(which, ctx);
             }
         }
@@ -62,43 +72,43 @@ impl Etcd {
     /// Forwards the write `waiting[write_index]` to its member's known leader, and schedules its timeout unless it will
     /// commit in time.
     fn forward_to_leader(&mut self, write_index: usize, ctx: &mut Ctx<'_>) {
-        let origin = usize::from(self.waiting[write_index].origin);
-        let place = match self.members[origin].lead.map(usize::from) {
-            None => WriteProgress::Blocked,
+        let origin = usize::from(self.pending_writes[write_index].receiving_member);
+        let place = match self.members[origin].leader.map(usize::from) {
+            None => WriteProgress::AwaitingLeader,
             Some(lead) if self.accepts_proposals(lead, origin) => {
                 let (index, term) = self.append_proposal(lead, origin, ctx);
-                self.record_member_change_entry(self.waiting[write_index].request, (index, term));
-                WriteProgress::Entry(index, term)
+                self.record_member_change_entry(self.pending_writes[write_index].request, (index, term));
+                WriteProgress::Appended(index, term)
             }
-            Some(_) => WriteProgress::Lost,
+            Some(_) => WriteProgress::Dropped,
         };
-        self.waiting[write_index].place = place;
-        let in_time = match (place, self.members[origin].lead) {
-            (WriteProgress::Entry(index, _), Some(lead)) => {
-                self.commits_by(lead.into(), index, self.waiting[write_index].deadline)
+        self.pending_writes[write_index].progress = place;
+        let in_time = match (place, self.members[origin].leader) {
+            (WriteProgress::Appended(index, _), Some(lead)) => {
+                self.commits_by(lead.into(), index, self.pending_writes[write_index].deadline)
             }
-            (WriteProgress::Blocked | WriteProgress::Lost | WriteProgress::Entry(..), _) => false,
+            (WriteProgress::AwaitingLeader | WriteProgress::Dropped | WriteProgress::Appended(..), _) => false,
         };
-        if self.eager || !in_time {
+        if self.simulates_every_tick || !in_time {
             self.schedule_write_timeout(write_index, ctx);
         }
     }
 
     /// Returns whether the member has any in-flight client writes.
     pub(super) fn has_pending_writes(&self, member: usize) -> bool {
-        self.waiting.iter().any(|waiting| usize::from(waiting.origin) == member && !waiting.failed)
+        self.pending_writes.iter().any(|waiting| usize::from(waiting.receiving_member) == member && !waiting.failed)
     }
 
     fn accepts_proposals(&self, leader: usize, proposer: usize) -> bool {
-        let Some(leading) = &self.members[leader].leading else { return false };
-        let same_term = self.members[leader].hard.term == self.members[proposer].hard.term;
-        leading.transfer.is_none() && same_term && self.are_connected(leader, proposer)
+        let Some(leading) = &self.members[leader].leader_state else { return false };
+        let same_term = self.members[leader].hard_state.term == self.members[proposer].hard_state.term;
+        leading.transfer_target.is_none() && same_term && self.are_connected(leader, proposer)
     }
 
     fn schedule_write_timeout(&mut self, write_index: usize, ctx: &mut Ctx<'_>) {
-        let PendingWrite { request, deadline, timed, failed, .. } = self.waiting[write_index];
+        let PendingWrite { request, deadline, timeout_scheduled: timed, failed, .. } = self.pending_writes[write_index];
         if !timed && !failed {
-            self.waiting[write_index].timed = true;
+            self.pending_writes[write_index].timeout_scheduled = true;
             self.schedule_at(deadline, EtcdEvent::Expired { request }, ctx);
         }
     }
@@ -106,48 +116,48 @@ impl Etcd {
     /// Schedules the timeout of every pending write. Called after a disruption, when no write is certain to commit in
     /// time.
     pub(super) fn schedule_all_write_timeouts(&mut self, ctx: &mut Ctx<'_>) {
-        for which in 0..self.waiting.len() {
+        for which in 0..self.pending_writes.len() {
             self.schedule_write_timeout(which, ctx);
         }
     }
 
     /// Reports a timed-out write as failed. Its log entry may still be committed later.
     pub(super) fn on_write_timeout(&mut self, request: RequestId, ctx: &mut Ctx<'_>) {
-        let due = |w: &PendingWrite| w.request == request && !w.failed && w.timed && w.deadline == ctx.now;
-        let Some(which) = self.waiting.iter().position(due) else { return };
+        let due = |w: &PendingWrite| w.request == request && !w.failed && w.timeout_scheduled && w.deadline == ctx.now;
+        let Some(which) = self.pending_writes.iter().position(due) else { return };
         ctx.notify(Notice::Etcd(EtcdNotice::Stored(request, Err(ApiError::Unavailable))));
         self.mark_write_failed(which);
-        self.waiting.retain(|w| !w.failed || matches!(w.place, WriteProgress::Entry(..)));
+        self.pending_writes.retain(|w| !w.failed || matches!(w.progress, WriteProgress::Appended(..)));
     }
 
     fn mark_write_failed(&mut self, write_index: usize) {
-        self.waiting[write_index].failed = true;
-        self.clear_failed_member_change(self.waiting[write_index].request);
+        self.pending_writes[write_index].failed = true;
+        self.clear_failed_member_change(self.pending_writes[write_index].request);
     }
 
     /// Fails all of a member's in-flight writes with a connection reset.
     pub(super) fn reset_client_connections(&mut self, member: usize, ctx: &mut Ctx<'_>) {
-        for which in 0..self.waiting.len() {
-            let PendingWrite { request, origin, failed, .. } = self.waiting[which];
+        for which in 0..self.pending_writes.len() {
+            let PendingWrite { request, receiving_member: origin, failed, .. } = self.pending_writes[which];
             if usize::from(origin) == member && !failed {
                 ctx.notify(Notice::Etcd(EtcdNotice::Stored(request, Err(ApiError::Reset))));
                 self.mark_write_failed(which);
             }
         }
-        self.waiting.retain(|w| !w.failed || matches!(w.place, WriteProgress::Entry(..)));
+        self.pending_writes.retain(|w| !w.failed || matches!(w.progress, WriteProgress::Appended(..)));
     }
 
     /// Completes the pending writes up to the commit index `commit_index`. Writes found in the leader's log are
     /// reported as stored, in log order; writes whose entries were overwritten are marked as lost.
-    pub(super) fn complete_writes(&mut self, leader: usize, commit_index: Index, ctx: &mut Ctx<'_>) {
-        let mut stored = std::mem::take(&mut self.stored);
+    pub(super) fn complete_writes(&mut self, leader: usize, commit_index: LogIndex, ctx: &mut Ctx<'_>) {
+        let mut stored = std::mem::take(&mut self.committed_writes_buffer);
         let log = &self.members[leader].log;
-        for waiting in &mut self.waiting {
-            let WriteProgress::Entry(index, term) = waiting.place else { continue };
+        for waiting in &mut self.pending_writes {
+            let WriteProgress::Appended(index, term) = waiting.progress else { continue };
             if index > commit_index {
                 continue;
             }
-            waiting.place = WriteProgress::Lost;
+            waiting.progress = WriteProgress::Dropped;
             if log.term_at(index) == Some(term) {
                 stored.push((index, term, waiting.request, waiting.failed));
                 waiting.failed = true;
@@ -162,7 +172,7 @@ impl Etcd {
                 ctx.notify(Notice::Etcd(EtcdNotice::Stored(request, Ok(()))));
             }
         }
-        self.stored = stored;
-        self.waiting.retain(|w| !w.failed || matches!(w.place, WriteProgress::Entry(..)));
+        self.committed_writes_buffer = stored;
+        self.pending_writes.retain(|w| !w.failed || matches!(w.progress, WriteProgress::Appended(..)));
     }
 }

@@ -11,7 +11,7 @@ use crate::world::spec::EtcdSpec;
 pub(super) const REQUEST_TIMEOUT_BASE: Span = Span::secs(5);
 /// The fixed part of the time that a terminating member waits for client streams, such as API server watches, to close.
 /// Source: etcd `server/embed/etcd.go`, `Close` and `stopServers`, which use the request timeout.
-pub(super) const DRAIN_TIMEOUT_BASE: Span = REQUEST_TIMEOUT_BASE;
+pub(super) const CLIENT_DRAIN_TIMEOUT_BASE: Span = REQUEST_TIMEOUT_BASE;
 /// Interval at which a leader polls whether its leadership transfer has completed. Source: etcd `server.go`,
 /// `MoveLeader`.
 pub(super) const TRANSFER_POLL_INTERVAL: Span = Span::millis(100);
@@ -31,32 +31,32 @@ pub(super) const SNAPSHOT_CATCH_UP_ENTRIES: u64 = 5_000;
 /// a small cluster.
 pub(super) const SNAPSHOT_TRANSFER_TIME: Span = Span::secs(2);
 /// Time to transfer and write one log entry during catch-up: about 2 KiB at 100 MiB/s. Our estimate.
-pub(super) const CATCH_UP_PER_ENTRY: Span = Span::micros(20);
+pub(super) const CATCH_UP_TIME_PER_LOG_ENTRY: Span = Span::micros(20);
 
 /// The kind of message whose network delay is sampled. It is part of the random key, so different kinds get independent
 /// delays.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum MessageKind {
+pub(super) enum RaftMessageKind {
     /// A proposal forwarded to the leader. The log index seeds its random delay.
-    Forward,
+    ForwardedProposal,
     /// A log entry sent to a follower. The log index seeds its random delay.
     Append,
     /// A follower's acknowledgement of a log entry. The log index seeds its random delay.
-    Ack,
+    AppendAck,
     /// A heartbeat. The leader's tick number seeds its random delay.
-    Beat,
+    Heartbeat,
     /// A heartbeat response. The leader's tick number seeds its random delay.
-    BeatAck,
+    HeartbeatAck,
     /// A vote request. The term and kind of vote seed its random delay.
-    Ask,
+    VoteRequest,
     /// A vote response. The term and kind of vote seed its random delay.
-    Answer,
+    VoteResponse,
     /// The leader's first message on a new replication stream. The term and tick number seed its random delay.
     Probe,
     /// A response that tells a stale leader about a newer term. That term seeds its random delay.
-    Higher,
+    HigherTermResponse,
     /// A leadership transfer message. The term seeds its random delay.
-    HandOver,
+    LeadershipTransfer,
 }
 
 /// The kind of disk write whose fsync latency is sampled. It is part of the random key.
@@ -65,37 +65,37 @@ pub(super) enum DiskWriteKind {
     /// A write of one log entry. The log index seeds its random latency.
     Entry,
     /// A write of the term and vote. The term seeds its random latency.
-    Ballot,
+    HardState,
     /// A write of the entries received during catch-up. The last log index seeds its random latency.
     CatchUp,
 }
 
 /// Number of consecutive log entries whose delays are sampled in one batch.
-const DELAY_BATCH_SIZE: usize = 8;
+const LOG_ENTRIES_PER_DELAY_BATCH: usize = 8;
 
 /// Cached replication delays to one member for a batch of consecutive log entries. Each sample depends only on its key,
 /// so sampling early does not change results.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct ReplicationDelayCache {
     /// The leader and first log index of the cached batch, or `None` if the cache is empty.
-    of: Option<(usize, u64)>,
-    there: [Span; DELAY_BATCH_SIZE],
-    fsync: [Span; DELAY_BATCH_SIZE],
-    back: [Span; DELAY_BATCH_SIZE],
+    leader_and_first_index: Option<(usize, u64)>,
+    delivery_delays: [Span; LOG_ENTRIES_PER_DELAY_BATCH],
+    fsync_delays: [Span; LOG_ENTRIES_PER_DELAY_BATCH],
+    ack_delays: [Span; LOG_ENTRIES_PER_DELAY_BATCH],
 }
 
 /// Timing and election settings shared by all etcd members.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct EtcdSettings {
     /// The duration of one Raft tick (`--heartbeat-interval`).
-    pub(super) tick: Span,
+    pub(super) tick_interval: Span,
     /// The election timeout in ticks. Each member's randomized timeout is in `election..2 * election`.
-    pub(super) election: u32,
+    pub(super) election_ticks: u32,
     /// The value of `--pre-vote`, or `None` to use the etcd version's default.
     pub(super) pre_vote: Option<bool>,
-    fsync: PrecomputedDist,
-    fsync_busy: Option<PrecomputedDist>,
-    network: PrecomputedDist,
+    fsync_latency: PrecomputedDist,
+    busy_fsync_latency: Option<PrecomputedDist>,
+    network_latency: PrecomputedDist,
 }
 
 impl EtcdSettings {
@@ -103,44 +103,51 @@ impl EtcdSettings {
         let tick = spec.heartbeat.max(Span::nanos(1));
         let election = (spec.election.as_nanos() / tick.as_nanos()).clamp(1, u64::from(u16::MAX)) as u32;
         EtcdSettings {
-            tick,
-            election,
+            tick_interval: tick,
+            election_ticks: election,
             pre_vote: spec.pre_vote,
-            fsync: spec.fsync.into(),
-            fsync_busy: spec.fsync_busy.map(PrecomputedDist::from),
-            network: ctx.spec.timings.network.into(),
+            fsync_latency: spec.fsync.into(),
+            busy_fsync_latency: spec.fsync_busy.map(PrecomputedDist::from),
+            network_latency: ctx.spec.timings.network.into(),
         }
     }
 
     /// Returns how long a member waits for a write to commit before failing it. Source: etcd `ReqTimeout`.
     pub(super) fn request_timeout(&self) -> Span {
-        REQUEST_TIMEOUT_BASE + self.duration_of_ticks(2 * self.election)
+        REQUEST_TIMEOUT_BASE + self.duration_of_ticks(2 * self.election_ticks)
     }
 
     /// Returns the longest time that a terminating member waits for its clients to disconnect.
-    pub(super) fn drain_timeout(&self) -> Span {
-        DRAIN_TIMEOUT_BASE + self.duration_of_ticks(2 * self.election)
+    pub(super) fn client_drain_timeout(&self) -> Span {
+        CLIENT_DRAIN_TIMEOUT_BASE + self.duration_of_ticks(2 * self.election_ticks)
     }
 
     pub(super) fn duration_of_ticks(&self, n: u32) -> Span {
-        self.tick * u64::from(n)
+        self.tick_interval * u64::from(n)
     }
 
     /// Samples the one-way network delay of a message between two members. Zero if `from == to`.
-    pub(super) fn network_delay(&self, ctx: &Ctx<'_>, from: usize, to: usize, kind: MessageKind, ordinal: u64) -> Span {
+    pub(super) fn network_delay(
+        &self,
+        ctx: &Ctx<'_>,
+        from: usize,
+        to: usize,
+        kind: RaftMessageKind,
+        ordinal: u64,
+    ) -> Span {
         if from == to {
             return Span::ZERO;
         }
-        self.network.sample(&mut ctx.draw(Purpose::Network, message_rng_name(from, to, kind), ordinal))
+        self.network_latency.sample(&mut ctx.draw(Purpose::Network, message_rng_stream_name(from, to, kind), ordinal))
     }
 
     /// Samples the fsync latency of a write. Uses the `fsync_busy` distribution, if set, while a container runtime is
     /// using the same disk.
     pub(super) fn fsync_delay(&self, ctx: &Ctx<'_>, member: usize, write_kind: DiskWriteKind, ordinal: u64) -> Span {
-        let busy = self.fsync_busy.as_ref().filter(|_| ctx.runtimes.work(ctx.now));
-        busy.unwrap_or(&self.fsync).sample(&mut ctx.draw(
+        let busy = self.busy_fsync_latency.as_ref().filter(|_| ctx.runtimes.work(ctx.now));
+        busy.unwrap_or(&self.fsync_latency).sample(&mut ctx.draw(
             Purpose::Fsync,
-            member_rng_name(member).part(write_kind as u64),
+            member_rng_stream_name(member).part(write_kind as u64),
             ordinal,
         ))
     }
@@ -156,17 +163,17 @@ impl EtcdSettings {
         index: u64,
         cache: &mut ReplicationDelayCache,
     ) -> [Span; 3] {
-        let place = (index % DELAY_BATCH_SIZE as u64) as usize;
+        let place = (index % LOG_ENTRIES_PER_DELAY_BATCH as u64) as usize;
         let first = index - place as u64;
-        if cache.of != Some((leader, first)) {
+        if cache.leader_and_first_index != Some((leader, first)) {
             *cache = self.sample_delay_batch(ctx, leader, follower, first);
         }
-        let fsync = if self.fsync_busy.is_some() {
+        let fsync = if self.busy_fsync_latency.is_some() {
             self.fsync_delay(ctx, follower, DiskWriteKind::Entry, index)
         } else {
-            cache.fsync[place]
+            cache.fsync_delays[place]
         };
-        [cache.there[place], fsync, cache.back[place]]
+        [cache.delivery_delays[place], fsync, cache.ack_delays[place]]
     }
 
     #[inline(never)]
@@ -181,33 +188,37 @@ impl EtcdSettings {
             of.sample_batch(|place| ctx.draw(purpose, name, first_log_index + place as u64))
         };
         let wire = |from, follower, leg| match from == follower {
-            true => [Span::ZERO; DELAY_BATCH_SIZE],
-            false => drawn(&self.network, Purpose::Network, message_rng_name(from, follower, leg)),
+            true => [Span::ZERO; LOG_ENTRIES_PER_DELAY_BATCH],
+            false => drawn(&self.network_latency, Purpose::Network, message_rng_stream_name(from, follower, leg)),
         };
         ReplicationDelayCache {
-            of: Some((leader, first_log_index)),
-            there: wire(leader, follower, MessageKind::Append),
-            fsync: drawn(&self.fsync, Purpose::Fsync, member_rng_name(follower).part(DiskWriteKind::Entry as u64)),
-            back: wire(follower, leader, MessageKind::Ack),
+            leader_and_first_index: Some((leader, first_log_index)),
+            delivery_delays: wire(leader, follower, RaftMessageKind::Append),
+            fsync_delays: drawn(
+                &self.fsync_latency,
+                Purpose::Fsync,
+                member_rng_stream_name(follower).part(DiskWriteKind::Entry as u64),
+            ),
+            ack_delays: wire(follower, leader, RaftMessageKind::AppendAck),
         }
     }
 
     /// Samples a randomized election timeout in ticks, uniformly from `election..2 * election`. Source: etcd `raft.go`,
     /// `resetRandomizedElectionTimeout`.
     pub(super) fn sample_election_ticks(&self, ctx: &Ctx<'_>, member: usize, ordinal: u64) -> u32 {
-        let mut draw = ctx.draw(Purpose::ElectionTimeout, member_rng_name(member), ordinal);
-        self.election + draw.below(u64::from(self.election)) as u32
+        let mut draw = ctx.draw(Purpose::ElectionTimeout, member_rng_stream_name(member), ordinal);
+        self.election_ticks + draw.below(u64::from(self.election_ticks)) as u32
     }
 }
 
-fn message_rng_name(from: usize, to: usize, kind: MessageKind) -> Name {
-    member_rng_name(from).part(to as u64).part(kind as u64)
+fn message_rng_stream_name(from: usize, to: usize, kind: RaftMessageKind) -> Name {
+    member_rng_stream_name(from).part(to as u64).part(kind as u64)
 }
 
 /// Returns the stable name that seeds an etcd member's random samples.
-pub(super) fn member_rng_name(member: usize) -> Name {
-    const ETCD_RNG_NAME: Name = Name::new("etcd");
-    ETCD_RNG_NAME.part(member as u64)
+pub(super) fn member_rng_stream_name(member: usize) -> Name {
+    const ETCD_RNG_STREAM_NAME: Name = Name::new("etcd");
+    ETCD_RNG_STREAM_NAME.part(member as u64)
 }
 
 #[cfg(test)]

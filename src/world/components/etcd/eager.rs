@@ -1,8 +1,8 @@
 //! Eager mode, a reference implementation for tests that schedules every tick, heartbeat, append and acknowledgement as
 //! an event. It uses the same delays as the normal mode, which computes their effects instead.
 
-use super::delays::MessageKind;
-use super::log::{Index, Term};
+use super::delays::RaftMessageKind;
+use super::log::{LogIndex, Term};
 use super::member::RaftRole;
 use super::{Etcd, EtcdEvent};
 use crate::world::messages::effects::Ctx;
@@ -10,10 +10,14 @@ use crate::world::messages::effects::Ctx;
 impl Etcd {
     /// Schedules the member's next Raft tick. Only in eager mode, in which tests simulate every tick as an event.
     pub(super) fn schedule_tick(&mut self, member: usize, ctx: &mut Ctx<'_>) {
-        if self.eager {
+        if self.simulates_every_tick {
             let me = &self.members[member];
-            let at = if ctx.now < me.phase { me.phase } else { me.nth_tick_after(ctx.now, 1, self.settings.tick) };
-            self.schedule_at(at, EtcdEvent::Tick { member: member as u8, start: me.starts }, ctx);
+            let at = if ctx.now < me.first_tick_at {
+                me.first_tick_at
+            } else {
+                me.nth_tick_after(ctx.now, 1, self.settings.tick_interval)
+            };
+            self.schedule_at(at, EtcdEvent::Tick { member: member as u8, start: me.start_count }, ctx);
         }
     }
 
@@ -21,18 +25,20 @@ impl Etcd {
     /// timers. Source: etcd `raft/raft.go`, `tickElection` and `tickHeartbeat`.
     pub(super) fn on_tick(&mut self, member: usize, start_count: u32, ctx: &mut Ctx<'_>) {
         let me = &mut self.members[member];
-        if me.starts != start_count || !me.is_running() {
+        if me.start_count != start_count || !me.is_running() {
             return;
         }
-        me.elapsed += 1;
+        me.election_elapsed_ticks += 1;
         if me.is_leader() {
             self.send_heartbeats(member, ctx);
             let me = &mut self.members[member];
-            if me.elapsed >= self.settings.election {
-                me.elapsed = 0;
+            if me.election_elapsed_ticks >= self.settings.election_ticks {
+                me.election_elapsed_ticks = 0;
                 self.check_quorum(member, ctx);
             }
-        } else if me.elapsed >= me.patience && self.config_known_to(member).is_voter(member) {
+        } else if me.election_elapsed_ticks >= me.election_timeout_ticks
+            && self.config_known_to(member).is_voter(member)
+        {
             self.start_election(member, ctx);
         }
         self.schedule_tick(member, ctx);
@@ -40,12 +46,12 @@ impl Etcd {
 
     fn send_heartbeats(&mut self, leader: usize, ctx: &mut Ctx<'_>) {
         let me = &self.members[leader];
-        let term = me.hard.term;
-        let tick = ctx.now.since(me.phase).as_nanos() / self.settings.tick.as_nanos();
+        let term = me.hard_state.term;
+        let tick = ctx.now.since(me.first_tick_at).as_nanos() / self.settings.tick_interval.as_nanos();
         for to in 0..self.members.len() {
             let hears = |leading: &super::leader_state::LeaderState| leading.streams[to].delivers_heartbeats();
-            if self.members[leader].leading.as_ref().is_some_and(hears) && self.are_connected(leader, to) {
-                let delay = self.settings.network_delay(ctx, leader, to, MessageKind::Beat, tick);
+            if self.members[leader].leader_state.as_ref().is_some_and(hears) && self.are_connected(leader, to) {
+                let delay = self.settings.network_delay(ctx, leader, to, RaftMessageKind::Heartbeat, tick);
                 self.schedule_after(delay, EtcdEvent::Beat { from: leader as u8, to: to as u8, term, tick }, ctx);
             }
         }
@@ -55,15 +61,15 @@ impl Etcd {
     /// replication stream, which has the same effect.
     pub(super) fn on_heartbeat(&mut self, from: usize, to: usize, term: Term, tick: u64, ctx: &mut Ctx<'_>) {
         let me = &self.members[to];
-        let follows = me.role == RaftRole::Follower && me.lead == Some(from as u8) && me.hard.term == term;
+        let follows = me.role == RaftRole::Follower && me.leader == Some(from as u8) && me.hard_state.term == term;
         let wired = me.is_running() && self.has_network_path(from, to);
         let unheard =
-            self.members[from].leading.as_ref().is_some_and(|leading| !leading.streams[to].delivers_heartbeats());
+            self.members[from].leader_state.as_ref().is_some_and(|leading| !leading.streams[to].delivers_heartbeats());
         if !follows || !wired || unheard {
             return;
         }
         self.members[to].reset_election_timer(ctx.now);
-        let delay = self.settings.network_delay(ctx, to, from, MessageKind::BeatAck, tick);
+        let delay = self.settings.network_delay(ctx, to, from, RaftMessageKind::HeartbeatAck, tick);
         self.schedule_after(delay, EtcdEvent::BeatAnswered { from: to as u8, to: from as u8, term }, ctx);
     }
 
@@ -71,15 +77,15 @@ impl Etcd {
     pub(super) fn on_heartbeat_response(&mut self, from: usize, to: usize, term: Term, ctx: &mut Ctx<'_>) {
         let wired = self.has_network_path(from, to);
         let leader = &mut self.members[to];
-        if let Some(leading) = leader.leading.as_mut().filter(|_| wired && leader.hard.term == term) {
-            leading.streams[from].active = ctx.now;
+        if let Some(leading) = leader.leader_state.as_mut().filter(|_| wired && leader.hard_state.term == term) {
+            leading.streams[from].last_response_at = ctx.now;
         }
     }
 
     /// Handles the arrival of a log entry at follower `to` by resetting its election timer.
-    pub(super) fn on_append(&mut self, from: usize, to: usize, term: Term, index: Index, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_append(&mut self, from: usize, to: usize, term: Term, index: LogIndex, ctx: &mut Ctx<'_>) {
         let me = &mut self.members[to];
-        let follows = me.is_running() && me.lead == Some(from as u8) && me.hard.term == term;
+        let follows = me.is_running() && me.leader == Some(from as u8) && me.hard_state.term == term;
         if follows && me.log.received_index(ctx.now) >= index {
             me.reset_election_timer(ctx.now);
         }
@@ -87,25 +93,25 @@ impl Etcd {
 
     /// Handles a follower's acknowledgement, or the leader's own completed disk write, and commits the entries that a
     /// quorum now has.
-    pub(super) fn on_append_ack(&mut self, from: usize, to: usize, term: Term, index: Index, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_append_ack(&mut self, from: usize, to: usize, term: Term, index: LogIndex, ctx: &mut Ctx<'_>) {
         let leader = &mut self.members[to];
-        if leader.hard.term != term {
+        if leader.hard_state.term != term {
             return;
         }
         let own = leader.log.durable_index(ctx.now);
-        let Some(leading) = &mut leader.leading else { return };
+        let Some(leading) = &mut leader.leader_state else { return };
         if from != to {
             let stream = &mut leading.streams[from];
             // Ignore an acknowledgement that was dropped from the stream when the link failed.
             if stream.match_index_at(ctx.now) < index {
                 return;
             }
-            stream.counted = stream.counted.max(index);
-            stream.active = stream.active.max(ctx.now);
+            stream.eager_mode_match_index = stream.eager_mode_match_index.max(index);
+            stream.last_response_at = stream.last_response_at.max(ctx.now);
         }
         let mut matched = [0; super::MEMBERS_MAX as usize];
         for (slot, stream) in matched.iter_mut().zip(&leading.streams) {
-            *slot = stream.counted;
+            *slot = stream.eager_mode_match_index;
         }
         matched[to] = own;
         self.commit_quorum_matched_entries(to, &matched, ctx);

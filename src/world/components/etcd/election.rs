@@ -1,7 +1,7 @@
 //! Raft leader election: campaigns and votes. Source: etcd `raft/raft.go`: `campaign`, `Step`, `becomeFollower`,
 //! `becomeLeader`.
 
-use super::delays::{DiskWriteKind, MessageKind};
+use super::delays::{DiskWriteKind, RaftMessageKind};
 use super::leader_state::LeaderState;
 use super::log::Term;
 use super::member::{Ask, Campaign, HardState, RaftRole};
@@ -11,7 +11,7 @@ use crate::world::messages::effects::Ctx;
 impl Etcd {
     /// Handles an expired election timer by starting a campaign, unless the timer was cancelled.
     pub(super) fn on_election_timeout(&mut self, member: usize, timer_generation: u32, ctx: &mut Ctx<'_>) {
-        if self.members[member].alarm == timer_generation
+        if self.members[member].timer_generation == timer_generation
             && self.members[member].is_running()
             && !self.members[member].is_leader()
         {
@@ -29,8 +29,8 @@ impl Etcd {
     /// Starts a campaign phase. A pre-vote sends its requests immediately. A real vote increments the term and persists
     /// the candidate's own vote first.
     pub(super) fn campaign(&mut self, member: usize, vote_kind: Ask, ctx: &mut Ctx<'_>) {
-        let term = self.members[member].hard.term + 1;
-        self.members[member].lead = None;
+        let term = self.members[member].hard_state.term + 1;
+        self.members[member].leader = None;
         match vote_kind {
             Ask::Pre => {
                 self.members[member].role = RaftRole::PreCandidate;
@@ -64,16 +64,22 @@ impl Etcd {
 
     fn begin_vote_count(&mut self, member: usize, vote_kind: Ask, term: Term, ctx: &Ctx<'_>) {
         let tip = self.members[member].log.last_term_and_index(ctx.now);
-        self.members[member].ballot = Some(Campaign { ask: vote_kind, term, tip, granted: 1 << member, refused: 0 });
+        self.members[member].campaign =
+            Some(Campaign { vote_kind, term, last_log_entry: tip, granted: 1 << member, refused: 0 });
     }
 
     fn send_vote_requests(&mut self, member: usize, ctx: &mut Ctx<'_>) {
-        let Some(Campaign { ask, term, .. }) = self.members[member].ballot else { return };
+        let Some(Campaign { vote_kind: ask, term, .. }) = self.members[member].campaign else { return };
         let config = self.config_known_to(member);
         for to in 0..self.members.len() {
             if to != member && config.is_voter(to) && self.are_connected(member, to) {
-                let delay =
-                    self.settings.network_delay(ctx, member, to, MessageKind::Ask, vote_round_rng_key(ask, term));
+                let delay = self.settings.network_delay(
+                    ctx,
+                    member,
+                    to,
+                    RaftMessageKind::VoteRequest,
+                    vote_round_rng_key(ask, term),
+                );
                 self.schedule_after(delay, EtcdEvent::Asked { from: member as u8, to: to as u8, ask, term }, ctx);
             }
         }
@@ -83,9 +89,9 @@ impl Etcd {
     /// leader instead.
     pub(super) fn on_own_vote_persisted(&mut self, member: usize, term: Term, ctx: &mut Ctx<'_>) {
         let me = &self.members[member];
-        let ballot = me.ballot.filter(|ballot| ballot.term == term && ballot.ask != Ask::Pre);
-        let saved = me.disk.last().is_some_and(|(_, durable)| *durable <= ctx.now);
-        if me.role != RaftRole::Candidate || me.hard.term != term || ballot.is_none() || !saved {
+        let ballot = me.campaign.filter(|ballot| ballot.term == term && ballot.vote_kind != Ask::Pre);
+        let saved = me.hard_state_writes.last().is_some_and(|(_, durable)| *durable <= ctx.now);
+        if me.role != RaftRole::Candidate || me.hard_state.term != term || ballot.is_none() || !saved {
             return;
         }
         self.history.record_vote(member, term, member);
@@ -97,11 +103,11 @@ impl Etcd {
 
     /// Handles a vote or pre-vote request from candidate `from` to voter `to`.
     pub(super) fn on_vote_request(&mut self, from: usize, to: usize, vote_kind: Ask, term: Term, ctx: &mut Ctx<'_>) {
-        let Some(ballot) = self.members[from].ballot.filter(|ballot| ballot.term == term) else { return };
+        let Some(ballot) = self.members[from].campaign.filter(|ballot| ballot.term == term) else { return };
         if !self.can_deliver(from, to) {
             return;
         }
-        let mine = self.members[to].hard.term;
+        let mine = self.members[to].hard_state.term;
         if term > mine && vote_kind != Ask::HandOver && self.in_leader_lease(to, ctx) {
             return;
         }
@@ -115,8 +121,8 @@ impl Etcd {
             self.become_follower(to, term, None, ctx);
         }
         let me = &self.members[to];
-        let free = me.hard.vote == Some(from as u8) || (me.hard.vote.is_none() && me.lead.is_none());
-        let granted = free && ballot.tip >= me.log.last_term_and_index(ctx.now);
+        let free = me.hard_state.vote == Some(from as u8) || (me.hard_state.vote.is_none() && me.leader.is_none());
+        let granted = free && ballot.last_log_entry >= me.log.last_term_and_index(ctx.now);
         if granted {
             let settings = self.settings;
             let me = &mut self.members[to];
@@ -125,8 +131,8 @@ impl Etcd {
             self.reschedule_election_timer(to, ctx);
         }
         // A new term or vote must be persisted before the response is sent.
-        let durable = self.members[to].disk.last().map_or(ctx.now, |(_, durable)| (*durable).max(ctx.now));
-        let start = self.members[to].starts;
+        let durable = self.members[to].hard_state_writes.last().map_or(ctx.now, |(_, durable)| (*durable).max(ctx.now));
+        let start = self.members[to].start_count;
         let (from, to) = (from as u8, to as u8);
         self.schedule_at(durable, EtcdEvent::Saved { from: to, to: from, ask: vote_kind, term, granted, start }, ctx);
     }
@@ -136,32 +142,39 @@ impl Etcd {
     pub(super) fn on_vote_persisted(&mut self, persisted_event: EtcdEvent, ctx: &mut Ctx<'_>) {
         let EtcdEvent::Saved { from, to, ask, term, granted, start } = persisted_event else { return };
         let voter = &self.members[usize::from(from)];
-        if voter.is_running() && voter.starts == start {
+        if voter.is_running() && voter.start_count == start {
             let delay = self.settings.network_delay(
                 ctx,
                 from.into(),
                 to.into(),
-                MessageKind::Answer,
+                RaftMessageKind::VoteResponse,
                 vote_round_rng_key(ask, term),
             );
             self.schedule_after(delay, EtcdEvent::Answered { from, to, ask, term, granted }, ctx);
         }
     }
 
-    fn answer_pre_vote(&mut self, from: usize, to: usize, ballot: &Campaign, ctx: &mut Ctx<'_>) {
+    fn answer_pre_vote(&mut self, from: usize, to: usize, campaign: &Campaign, ctx: &mut Ctx<'_>) {
         let me = &self.members[to];
-        let free = ballot.term > me.hard.term
-            || me.hard.vote == Some(from as u8)
-            || (me.hard.vote.is_none() && me.lead.is_none());
-        let granted = ballot.term >= me.hard.term && free && ballot.tip >= me.log.last_term_and_index(ctx.now);
-        let term = me.hard.term;
-        let delay =
-            self.settings.network_delay(ctx, to, from, MessageKind::Answer, vote_round_rng_key(Ask::Pre, ballot.term));
+        let free = campaign.term > me.hard_state.term
+            || me.hard_state.vote == Some(from as u8)
+            || (me.hard_state.vote.is_none() && me.leader.is_none());
+        let granted = campaign.term >= me.hard_state.term
+            && free
+            && campaign.last_log_entry >= me.log.last_term_and_index(ctx.now);
+        let term = me.hard_state.term;
+        let delay = self.settings.network_delay(
+            ctx,
+            to,
+            from,
+            RaftMessageKind::VoteResponse,
+            vote_round_rng_key(Ask::Pre, campaign.term),
+        );
         // A rejection carries the voter's own term. A newer term ends the campaign; the candidate ignores an older one.
-        let asker = ballot.term - 1;
+        let asker = campaign.term - 1;
         if granted || term == asker {
             let answer =
-                EtcdEvent::Answered { from: to as u8, to: from as u8, ask: Ask::Pre, term: ballot.term, granted };
+                EtcdEvent::Answered { from: to as u8, to: from as u8, ask: Ask::Pre, term: campaign.term, granted };
             self.schedule_after(delay, answer, ctx);
         } else if term > asker {
             self.schedule_after(delay, EtcdEvent::Higher { to: from as u8, term }, ctx);
@@ -175,8 +188,14 @@ impl Etcd {
         if me.is_leader() {
             return true;
         }
-        let waited = if self.eager { me.elapsed } else { me.election_ticks_elapsed(ctx.now, &self.settings) };
-        me.lead.is_some() && ((!self.eager && self.receives_heartbeats(member)) || waited < self.settings.election)
+        let waited = if self.simulates_every_tick {
+            me.election_elapsed_ticks
+        } else {
+            me.election_ticks_elapsed(ctx.now, &self.settings)
+        };
+        me.leader.is_some()
+            && ((!self.simulates_every_tick && self.receives_heartbeats(member))
+                || waited < self.settings.election_ticks)
     }
 
     /// Handles a vote or pre-vote response at candidate `to`, and ends the campaign phase once the result is certain.
@@ -196,10 +215,11 @@ impl Etcd {
         let (members, quorum) = (self.config_known_to(to).voter_count() as u32, self.quorum_size(to) as u32);
         let me = &mut self.members[to];
         let stands = match vote_kind {
-            Ask::Pre => me.role == RaftRole::PreCandidate && me.hard.term + 1 == term,
-            Ask::Vote | Ask::HandOver => me.role == RaftRole::Candidate && me.hard.term == term,
+            Ask::Pre => me.role == RaftRole::PreCandidate && me.hard_state.term + 1 == term,
+            Ask::Vote | Ask::HandOver => me.role == RaftRole::Candidate && me.hard_state.term == term,
         };
-        let Some(ballot) = me.ballot.as_mut().filter(|ballot| ballot.term == term && ballot.ask == vote_kind) else {
+        let Some(ballot) = me.campaign.as_mut().filter(|ballot| ballot.term == term && ballot.vote_kind == vote_kind)
+        else {
             return;
         };
         if !wired || !stands {
@@ -213,7 +233,7 @@ impl Etcd {
                 Ask::Vote | Ask::HandOver => self.become_leader(to, ctx),
             }
         } else if members - refused < quorum {
-            let term = self.members[to].hard.term;
+            let term = self.members[to].hard_state.term;
             self.become_follower(to, term, None, ctx);
         }
     }
@@ -227,7 +247,7 @@ impl Etcd {
     /// Handles a message with a newer term by making member `member` a follower.
     pub(super) fn on_higher_term(&mut self, member: usize, term: Term, ctx: &mut Ctx<'_>) {
         let me = &self.members[member];
-        if me.is_running() && me.linked && !me.removed && term > me.hard.term {
+        if me.is_running() && me.network_up && !me.removed && term > me.hard_state.term {
             self.become_follower(member, term, None, ctx);
         }
     }
@@ -239,13 +259,13 @@ impl Etcd {
         self.close_older_term_streams(member, term, ctx);
         let settings = self.settings;
         let me = &mut self.members[member];
-        if term > me.hard.term {
+        if term > me.hard_state.term {
             me.log.truncate(me.log.received_index(ctx.now));
             me.persist_hard_state(HardState { term, vote: None }, member, ctx.now, &settings, ctx);
         }
         me.role = RaftRole::Follower;
-        me.ballot = None;
-        me.lead = leader.map(|leader| leader as u8);
+        me.campaign = None;
+        me.leader = leader.map(|leader| leader as u8);
         me.reset_election_timer(ctx.now);
         me.resample_election_timeout(member, &settings, ctx);
         self.reschedule_election_timer(member, ctx);
@@ -254,17 +274,17 @@ impl Etcd {
     /// Makes the election winner the leader and appends an empty entry, which must be committed before the leader
     /// serves requests.
     fn become_leader(&mut self, member: usize, ctx: &mut Ctx<'_>) {
-        let term = self.members[member].hard.term;
+        let term = self.members[member].hard_state.term;
         self.history.record_leader(member, term);
         let members = self.members.len();
         let me = &mut self.members[member];
         me.role = RaftRole::Leader;
-        me.lead = Some(member as u8);
-        me.ballot = None;
-        me.alarm += 1;
-        me.elapsed = 0;
+        me.leader = Some(member as u8);
+        me.campaign = None;
+        me.timer_generation += 1;
+        me.election_elapsed_ticks = 0;
         let first = me.log.last_index() + 1;
-        me.leading = Some(LeaderState::new(ctx.now, first, members));
+        me.leader_state = Some(LeaderState::new(ctx.now, first, members));
         let fsync = self.sample_fsync(ctx, member, DiskWriteKind::Entry, first);
         let me = &mut self.members[member];
         let durable = (ctx.now + fsync).max(me.log.last_durable_at());

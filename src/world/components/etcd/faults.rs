@@ -1,7 +1,7 @@
 //! etcd faults other than crashes: slow disks, partial network partitions and data corruption.
 
 use super::Etcd;
-use super::contact::StreamCloseReason;
+use super::peer_connections::StreamCloseReason;
 use crate::base::{Span, Version};
 use crate::world::ids::MasterId;
 use crate::world::messages::effects::Ctx;
@@ -45,8 +45,8 @@ impl Etcd {
     /// Sets a minimum fsync latency for the member's disk. Zero restores normal latency.
     pub fn set_slow_disk(&mut self, member: MasterId, fsync: Span, ctx: &mut Ctx<'_>) {
         let Some(me) = self.members.get_mut(member.0 as usize) else { return };
-        me.stall = fsync;
-        self.replay_isolated_timeouts(ctx);
+        me.min_fsync_latency = fsync;
+        self.replay_isolated_election_timeouts(ctx);
         if self.members[member.0 as usize].is_leader() {
             self.reschedule_leader_timers(member.0 as usize, ctx);
         }
@@ -58,16 +58,16 @@ impl Etcd {
     /// Cuts the network path between the member and the current leader; both can still reach the other members. If the
     /// member is the leader, or there is no leader, cuts the path to the next connected member instead.
     pub fn cut_from_leader(&mut self, member: MasterId, ctx: &mut Ctx<'_>) {
-        self.replay_isolated_timeouts(ctx);
+        self.replay_isolated_election_timeouts(ctx);
         let (me, all) = (member.0 as usize, self.members.len());
-        let other = match self.shown.leader {
+        let other = match self.reported_status.leader {
             Some((leader, _)) if usize::from(leader) != me => Some(usize::from(leader)),
             _ => (1..all).map(|step| (me + step) % all).find(|other| self.are_connected(me, *other)),
         };
         if let Some(other) = other.filter(|_| me < all) {
-            self.close_replication_stream(other, me, StreamCloseReason::Cut, ctx);
-            self.close_replication_stream(me, other, StreamCloseReason::Cut, ctx);
-            self.cuts.push((me as u8, other as u8));
+            self.close_replication_stream(other, me, StreamCloseReason::LinkDown, ctx);
+            self.close_replication_stream(me, other, StreamCloseReason::LinkDown, ctx);
+            self.partitioned_pairs.push((me as u8, other as u8));
             self.schedule_all_write_timeouts(ctx);
             self.refresh_connectivity(ctx);
         }
@@ -76,9 +76,9 @@ impl Etcd {
 
     /// Restores every network path that `cut_from_leader` cut for this member.
     pub fn mend_paths(&mut self, member: MasterId, ctx: &mut Ctx<'_>) {
-        self.replay_isolated_timeouts(ctx);
+        self.replay_isolated_election_timeouts(ctx);
         let me = member.0 as usize;
-        self.cuts.retain(|(one, _)| usize::from(*one) != me);
+        self.partitioned_pairs.retain(|(one, _)| usize::from(*one) != me);
         if me < self.members.len() {
             self.open_replication_streams_of(me, ctx);
             self.refresh_connectivity(ctx);
@@ -92,7 +92,7 @@ impl Etcd {
             let pair = (usize::from(one), usize::from(other));
             pair == (a, b) || pair == (b, a)
         };
-        self.members[a].linked && self.members[b].linked && !self.cuts.iter().any(cut)
+        self.members[a].network_up && self.members[b].network_up && !self.partitioned_pairs.iter().any(cut)
     }
 
     /// Corrupts the member's data on disk. The process keeps running, but its next start fails.
@@ -106,7 +106,7 @@ impl Etcd {
     pub fn mend_data(&mut self, member: MasterId, ctx: &mut Ctx<'_>) {
         let Some(me) = self.members.get_mut(member.0 as usize) else { return };
         me.corrupt = false;
-        if let Some(version) = me.kept_down.take() {
+        if let Some(version) = me.version_awaiting_repair.take() {
             self.start(member, version, ctx);
         }
     }
@@ -114,7 +114,7 @@ impl Etcd {
     /// Returns how many times the member's process has started, or `None` if corrupt data is preventing it from
     /// starting.
     pub(crate) fn start_count_unless_corrupt(&self, member: MasterId) -> Option<u32> {
-        self.members.get(member.0 as usize).filter(|me| me.kept_down.is_none()).map(|me| me.starts)
+        self.members.get(member.0 as usize).filter(|me| me.version_awaiting_repair.is_none()).map(|me| me.start_count)
     }
 
     /// Returns whether corrupt data prevents the member from starting. If so, records a trace event and saves `version`
@@ -123,7 +123,7 @@ impl Etcd {
         if !self.members[member].corrupt {
             return false;
         }
-        self.members[member].kept_down = Some(version);
+        self.members[member].version_awaiting_repair = Some(version);
         ctx.note(Fact::MemberCorrupt { member: MasterId(member as u32) });
         true
     }
@@ -131,7 +131,7 @@ impl Etcd {
     /// Cancels the start that would follow a repair of the member's corrupt data.
     pub(super) fn cancel_start_after_repair(&mut self, member: MasterId) {
         if let Some(me) = self.members.get_mut(member.0 as usize) {
-            me.kept_down = None;
+            me.version_awaiting_repair = None;
         }
     }
 }

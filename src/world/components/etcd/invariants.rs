@@ -2,7 +2,7 @@
 //! an Understandable Consensus Algorithm", figure 3; etcd `raft/tla`.
 
 use super::Etcd;
-use super::log::{Index, RaftLog, Term};
+use super::log::{LogIndex, RaftLog, Term};
 use super::membership::MemberSet;
 use crate::base::Time;
 
@@ -82,7 +82,7 @@ pub enum Broken {
     /// The commit index decreased.
     #[error("etcd's commit index moved backwards to {index}")]
     CommitMonotone {
-        /// The new, lower commit index.
+        /// The commit index after it decreased.
         index: u64,
     },
     /// A write that was acknowledged to a client is not in the committed log.
@@ -96,58 +96,58 @@ pub enum Broken {
 /// The record of past leaders, votes and commits that the Raft safety checks need.
 #[derive(Clone, Debug)]
 pub(super) struct SafetyHistory {
-    leaders: Vec<(Term, u8)>,
+    leader_by_term: Vec<(Term, u8)>,
     votes: Vec<(Term, u8, u8)>,
-    committed: RaftLog,
+    committed_log: RaftLog,
     /// The voting members at the time of the last commit.
-    pub(super) electorate: MemberSet,
-    acknowledged: Option<(Index, Term)>,
-    broken: Option<Broken>,
+    pub(super) voters_at_last_commit: MemberSet,
+    last_acknowledged: Option<(LogIndex, Term)>,
+    first_violation: Option<Broken>,
 }
 
 impl SafetyHistory {
-    pub(super) fn initial(leader: usize, electorate: MemberSet, now: Time) -> SafetyHistory {
+    pub(super) fn initial(leader: usize, voters: MemberSet, now: Time) -> SafetyHistory {
         let mut committed = RaftLog::default();
         committed.append(1, now, now);
         committed.clear_write_times();
         SafetyHistory {
-            leaders: vec![(1, leader as u8)],
+            leader_by_term: vec![(1, leader as u8)],
             votes: Vec::new(),
-            committed,
-            electorate,
-            acknowledged: None,
-            broken: None,
+            committed_log: committed,
+            voters_at_last_commit: voters,
+            last_acknowledged: None,
+            first_violation: None,
         }
     }
 
     /// Creates the history of a cluster that was restored from a snapshot.
-    pub(super) fn after_restore(term: Term, electorate: MemberSet, now: Time) -> SafetyHistory {
+    pub(super) fn after_restore(term: Term, voters: MemberSet, now: Time) -> SafetyHistory {
         let mut committed = RaftLog::default();
         committed.append(term, now, now);
         committed.clear_write_times();
         SafetyHistory {
-            leaders: Vec::new(),
+            leader_by_term: Vec::new(),
             votes: Vec::new(),
-            committed,
-            electorate,
-            acknowledged: None,
-            broken: None,
+            committed_log: committed,
+            voters_at_last_commit: voters,
+            last_acknowledged: None,
+            first_violation: None,
         }
     }
 
     /// Records that `member` won the election for `term`, and checks that no other member did.
     pub(super) fn record_leader(&mut self, member: usize, term: Term) {
-        if self.leaders.iter().any(|(t, m)| *t == term && usize::from(*m) != member) {
-            self.broken.get_or_insert(Broken::ElectionSafety { term });
+        if self.leader_by_term.iter().any(|(t, m)| *t == term && usize::from(*m) != member) {
+            self.first_violation.get_or_insert(Broken::ElectionSafety { term });
         }
-        self.leaders.push((term, member as u8));
+        self.leader_by_term.push((term, member as u8));
     }
 
     /// Records a vote that reached its candidate, and checks that the voter has not voted for another in this term.
     pub(super) fn record_vote(&mut self, voter: usize, term: Term, candidate: usize) {
         let twice = |(t, v, c): &(Term, u8, u8)| *t == term && usize::from(*v) == voter && usize::from(*c) != candidate;
         if self.votes.iter().any(twice) {
-            self.broken.get_or_insert(Broken::OneVotePerTerm { member: voter as u32, term });
+            self.first_violation.get_or_insert(Broken::OneVotePerTerm { member: voter as u32, term });
         }
         self.votes.retain(|(t, _, _)| t + VOTE_HISTORY_TERMS > term);
         self.votes.push((term, voter as u8, candidate as u8));
@@ -155,30 +155,30 @@ impl SafetyHistory {
 
     /// Records that the leader of term `leader_term` committed `log` up to `upto`, and checks this against earlier
     /// commits.
-    pub(super) fn record_commit(&mut self, leader: usize, log: &RaftLog, upto: Index, leader_term: Term, now: Time) {
+    pub(super) fn record_commit(&mut self, leader: usize, log: &RaftLog, upto: LogIndex, leader_term: Term, now: Time) {
         if let Some(term) = log.term_at(upto).filter(|term| *term != leader_term) {
-            self.broken.get_or_insert(Broken::CommitOfOwnTerm { member: leader as u32, index: upto, term });
+            self.first_violation.get_or_insert(Broken::CommitOfOwnTerm { member: leader as u32, index: upto, term });
         }
-        if self.committed.extend_in_same_term(log, upto) {
+        if self.committed_log.extend_in_same_term(log, upto) {
             return;
         }
-        let same = self.committed.common_prefix_end(log);
-        if same < self.committed.last_index() {
-            self.broken.get_or_insert(Broken::LeaderCompleteness { member: leader as u32, index: same + 1 });
+        let same = self.committed_log.common_prefix_end(log);
+        if same < self.committed_log.last_index() {
+            self.first_violation.get_or_insert(Broken::LeaderCompleteness { member: leader as u32, index: same + 1 });
         }
-        if upto < self.committed.last_index() {
-            self.broken.get_or_insert(Broken::CommitMonotone { index: upto });
+        if upto < self.committed_log.last_index() {
+            self.first_violation.get_or_insert(Broken::CommitMonotone { index: upto });
         }
-        self.committed.copy_from(log, upto, now, now);
-        self.committed.clear_write_times();
+        self.committed_log.copy_from(log, upto, now, now);
+        self.committed_log.clear_write_times();
     }
 
     /// Records that a write was acknowledged to its client, and checks that acknowledged indices increase.
-    pub(super) fn record_ack(&mut self, index: Index, term: Term) {
-        if self.acknowledged.is_some_and(|(before, _)| before >= index) {
-            self.broken.get_or_insert(Broken::CommitMonotone { index });
+    pub(super) fn record_ack(&mut self, index: LogIndex, term: Term) {
+        if self.last_acknowledged.is_some_and(|(before, _)| before >= index) {
+            self.first_violation.get_or_insert(Broken::CommitMonotone { index });
         }
-        self.acknowledged = Some((index, term));
+        self.last_acknowledged = Some((index, term));
     }
 }
 
@@ -186,12 +186,12 @@ impl Etcd {
     /// Checks that each leader's log still contains its previous last entry, and records the current last entry.
     pub(super) fn check_leader_append_only(&mut self, now: Time) {
         for (member, me) in self.members.iter_mut().enumerate() {
-            let Some(leading) = &mut me.leading else { continue };
-            let (term, index) = leading.kept;
+            let Some(leading) = &mut me.leader_state else { continue };
+            let (term, index) = leading.last_checked_entry;
             if me.log.term_at(index) != Some(term) {
-                self.history.broken.get_or_insert(Broken::LeaderAppendOnly { member: member as u32, index });
+                self.history.first_violation.get_or_insert(Broken::LeaderAppendOnly { member: member as u32, index });
             }
-            leading.kept = me.log.last_term_and_index(now);
+            leading.last_checked_entry = me.log.last_term_and_index(now);
         }
     }
 
@@ -201,13 +201,13 @@ impl Etcd {
     /// # Errors
     /// Returns the first violation found.
     pub fn check(&self) -> Result<(), Broken> {
-        self.history.broken.map_or(Ok(()), Err)?;
-        if self.lost {
+        self.history.first_violation.map_or(Ok(()), Err)?;
+        if self.all_data_lost {
             return Ok(());
         }
         self.check_log_safety()?;
-        let committed = &self.history.committed;
-        if let Some((index, term)) = self.history.acknowledged
+        let committed = &self.history.committed_log;
+        if let Some((index, term)) = self.history.last_acknowledged
             && committed.term_at(index) != Some(term)
         {
             return Err(Broken::AcknowledgedIsStored { index });
@@ -219,10 +219,11 @@ impl Etcd {
             }
         }
         let leaders = (0..self.members.len()).filter(|member| self.members[*member].is_leader());
-        if let Some(newest) = leaders.max_by_key(|member| self.members[*member].hard.term) {
+        if let Some(newest) = leaders.max_by_key(|member| self.members[*member].hard_state.term) {
             let me = &self.members[newest];
             let same = me.log.common_prefix_end(committed);
-            let committed_before = committed.term_at(committed.last_index()).is_some_and(|term| term <= me.hard.term);
+            let committed_before =
+                committed.term_at(committed.last_index()).is_some_and(|term| term <= me.hard_state.term);
             if committed_before && same < committed.last_index() {
                 return Err(Broken::LeaderCompleteness { member: newest as u32, index: same + 1 });
             }
@@ -242,10 +243,10 @@ impl Etcd {
     }
 
     fn check_commit_durability(&self) -> Result<(), Broken> {
-        let committed = &self.history.committed;
+        let committed = &self.history.committed_log;
         let index = committed.last_index();
         let holds = |log: &RaftLog| log.common_prefix_end(committed).min(log.durable_index(self.now)) >= index;
-        let voters = self.history.electorate;
+        let voters = self.history.voters_at_last_commit;
         let voting = self.members.iter().enumerate().filter(|(member, _)| voters & (1 << member) != 0);
         let disks = voting.filter(|(_, me)| holds(&me.log)).count();
         // Compute the majority here instead of calling `quorum`, so that this check is independent of the code under

@@ -1,100 +1,100 @@
 //! The Raft leader's state: each follower's replication progress and most recent response.
 
-use super::log::{Index, Term, drain_done_except_last, last_position_where};
+use super::log::{LogIndex, Term, drop_done_items_but_last, last_position_where};
 use crate::base::Time;
 
 /// The state of the leader's replication stream to one follower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum StreamState {
+pub(super) enum ReplicationStreamState {
     /// The leader has no connection to the follower.
-    Gone,
+    Disconnected,
     /// The leader's first message is in transit, or was rejected because its term is outdated.
     Probing,
     /// The follower has accepted the leader and is catching up on missing entries.
-    Joining,
+    CatchingUp,
     /// The follower has caught up, and each new entry is sent to it immediately.
-    Flowing,
+    Replicating,
 }
 
 /// A follower's acknowledgement of log entries, which may still be in transit.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Ack {
+pub(super) struct AppendAck {
     /// The highest log index that is acknowledged.
-    pub(super) index: Index,
+    pub(super) index: LogIndex,
     /// When the follower has persisted the entries and sends the acknowledgement.
-    pub(super) durable: Time,
+    pub(super) durable_at: Time,
     /// When the acknowledgement reaches the leader.
-    pub(super) at: Time,
+    pub(super) arrives_at: Time,
 }
 
 /// The leader's replication stream to one follower.
 #[derive(Clone, Debug)]
 pub(super) struct ReplicationStream {
-    pub(super) flow: StreamState,
+    pub(super) state: ReplicationStreamState,
     /// When the leader opened this stream to the follower.
-    pub(super) opened: Time,
+    pub(super) opened_at: Time,
     /// When the follower accepted the leader. Only heartbeats sent after this time count.
-    pub(super) accepted: Time,
+    pub(super) accepted_at: Time,
     /// When the leader last received a response from the follower. While heartbeats are flowing, this holds the time of
     /// the first response; it is updated when the stream closes.
-    pub(super) active: Time,
+    pub(super) last_response_at: Time,
     /// The highest acknowledged log index as of the last pruning of `acks`.
-    pub(super) matched: Index,
-    pub(super) acks: Vec<Ack>,
+    pub(super) match_index: LogIndex,
+    pub(super) acks: Vec<AppendAck>,
     /// Arrival time of the last entry sent. Later entries cannot arrive earlier, because delivery is in order.
-    pub(super) tail: Time,
+    pub(super) last_entry_arrives_at: Time,
     /// The highest log index acknowledged through an `Acked` event. Used only by tests that simulate every Raft message
     /// (eager mode).
-    pub(super) counted: Index,
+    pub(super) eager_mode_match_index: LogIndex,
 }
 
 impl ReplicationStream {
     pub(super) fn closed() -> ReplicationStream {
         ReplicationStream {
-            flow: StreamState::Gone,
-            opened: Time::ZERO,
-            accepted: Time::ZERO,
-            active: Time::ZERO,
-            matched: 0,
+            state: ReplicationStreamState::Disconnected,
+            opened_at: Time::ZERO,
+            accepted_at: Time::ZERO,
+            last_response_at: Time::ZERO,
+            match_index: 0,
             acks: Vec::new(),
-            tail: Time::ZERO,
-            counted: 0,
+            last_entry_arrives_at: Time::ZERO,
+            eager_mode_match_index: 0,
         }
     }
 
     /// Returns whether the follower receives and accepts the leader's heartbeats.
     pub(super) fn delivers_heartbeats(&self) -> bool {
-        match self.flow {
-            StreamState::Gone | StreamState::Probing => false,
-            StreamState::Joining | StreamState::Flowing => true,
+        match self.state {
+            ReplicationStreamState::Disconnected | ReplicationStreamState::Probing => false,
+            ReplicationStreamState::CatchingUp | ReplicationStreamState::Replicating => true,
         }
     }
 
     /// Returns the highest log index whose acknowledgement has reached the leader by `now`.
-    pub(super) fn match_index_at(&self, now: Time) -> Index {
-        last_position_where(&self.acks, |ack| ack.at <= now)
-            .map_or(self.matched, |last| self.acks[last].index.max(self.matched))
+    pub(super) fn match_index_at(&self, now: Time) -> LogIndex {
+        last_position_where(&self.acks, |ack| ack.arrives_at <= now)
+            .map_or(self.match_index, |last| self.acks[last].index.max(self.match_index))
     }
 
     /// Returns when the acknowledgement of entry `index` reaches the leader, or `Time::NEVER` if none is expected.
-    pub(super) fn ack_arrival(&self, index: Index) -> Time {
-        if self.matched >= index {
+    pub(super) fn ack_arrival(&self, index: LogIndex) -> Time {
+        if self.match_index >= index {
             return Time::ZERO;
         }
-        self.acks.iter().find(|ack| ack.index >= index).map_or(Time::NEVER, |ack| ack.at)
+        self.acks.iter().find(|ack| ack.index >= index).map_or(Time::NEVER, |ack| ack.arrives_at)
     }
 
     /// Returns the arrival time of the last acknowledgement received by `now`, or `Time::ZERO` if there is none.
     pub(super) fn last_ack_time(&self, now: Time) -> Time {
-        self.acks.iter().rev().map(|ack| ack.at).find(|at| *at <= now).unwrap_or(Time::ZERO)
+        self.acks.iter().rev().map(|ack| ack.arrives_at).find(|at| *at <= now).unwrap_or(Time::ZERO)
     }
 
     /// Discards acknowledgements that have arrived, except the newest, whose time shows when the follower was last
     /// active.
     #[inline]
     pub(super) fn prune_acks(&mut self, now: Time) {
-        if let Some(newest) = drain_done_except_last(&mut self.acks, |ack| ack.at <= now) {
-            self.matched = self.matched.max(newest.index);
+        if let Some(newest) = drop_done_items_but_last(&mut self.acks, |ack| ack.arrives_at <= now) {
+            self.match_index = self.match_index.max(newest.index);
         }
     }
 }
@@ -103,41 +103,41 @@ impl ReplicationStream {
 #[derive(Clone, Debug)]
 pub(super) struct LeaderState {
     /// When the member became leader.
-    pub(super) since: Time,
+    pub(super) elected_at: Time,
     /// Raft ticks of the first quorum-check interval that had already elapsed when the member became leader.
-    pub(super) lead_in: u32,
+    pub(super) ticks_elapsed_at_election: u32,
     /// Index of the empty entry that the leader appended when elected. The leader serves requests once it is committed.
-    pub(super) first: Index,
+    pub(super) noop_entry_index: LogIndex,
     /// When the most recent proposal reaches the leader. Later proposals cannot arrive earlier.
-    pub(super) gate: Time,
+    pub(super) last_proposal_arrives_at: Time,
     /// The replication stream to each member, by member index. The leader's own element is unused.
     pub(super) streams: Vec<ReplicationStream>,
     /// The target of an ongoing leadership transfer. The leader drops proposals while this is set.
-    pub(super) transfer: Option<u8>,
+    pub(super) transfer_target: Option<u8>,
     /// Generation of the leader's commit and quorum-check timers. Events with a different generation are ignored.
-    pub(super) alarm: u32,
+    pub(super) timer_generation: u32,
     /// The log index and time of the scheduled commit event, if there is one.
-    pub(super) next_commit: Option<(Index, Time)>,
+    pub(super) next_commit: Option<(LogIndex, Time)>,
     /// Whether a quorum check is scheduled.
-    pub(super) check_armed: bool,
+    pub(super) quorum_check_scheduled: bool,
     /// The term and index of the leader's last entry at the previous invariant check. Used to verify that a leader only
     /// appends.
-    pub(super) kept: (Term, Index),
+    pub(super) last_checked_entry: (Term, LogIndex),
 }
 
 impl LeaderState {
-    pub(super) fn new(since: Time, first: Index, members: usize) -> LeaderState {
+    pub(super) fn new(since: Time, first: LogIndex, members: usize) -> LeaderState {
         LeaderState {
-            since,
-            lead_in: 0,
-            first,
-            gate: since,
+            elected_at: since,
+            ticks_elapsed_at_election: 0,
+            noop_entry_index: first,
+            last_proposal_arrives_at: since,
             streams: vec![ReplicationStream::closed(); members],
-            transfer: None,
-            alarm: 0,
+            transfer_target: None,
+            timer_generation: 0,
             next_commit: None,
-            check_armed: false,
-            kept: (0, 0),
+            quorum_check_scheduled: false,
+            last_checked_entry: (0, 0),
         }
     }
 }

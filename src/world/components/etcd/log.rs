@@ -5,7 +5,7 @@
 use crate::base::Time;
 
 /// The position of an entry in the Raft log, starting at 1.
-pub(super) type Index = u64;
+pub(super) type LogIndex = u64;
 /// A Raft election term.
 pub(super) type Term = u32;
 
@@ -13,29 +13,29 @@ pub(super) type Term = u32;
 /// `SameTermEntries`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct SameTermEntries {
-    pub(super) first: Index,
+    pub(super) first_index: LogIndex,
     pub(super) term: Term,
 }
 
 /// A range of log entries, with the times at which they arrive at the member and become durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct LogWrite {
-    first: Index,
-    last: Index,
-    arrives: Time,
-    durable: Time,
+    first_index: LogIndex,
+    last_index: LogIndex,
+    arrives_at: Time,
+    durable_at: Time,
 }
 
 /// A member's Raft log. The newest entries may still be in transit, or received but not yet persisted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct RaftLog {
-    runs: Vec<SameTermEntries>,
-    last: Index,
+    term_ranges: Vec<SameTermEntries>,
+    last_index: LogIndex,
     writes: Vec<LogWrite>,
 }
 
-/// Returns the index of the last item for which `predicate` is true. All such items must precede the others. Optimized
-/// for the common cases that all items, or only the first few, are done.
+/// Returns the index of the last item for which `predicate` is true. Matching items must precede all non-matching ones.
+/// Optimized for the common cases that all items, or only the first few, match.
 #[inline]
 pub(super) fn last_position_where<T>(items: &[T], predicate: impl Fn(&T) -> bool) -> Option<usize> {
     if predicate(items.last()?) {
@@ -47,7 +47,7 @@ pub(super) fn last_position_where<T>(items: &[T], predicate: impl Fn(&T) -> bool
 
 /// Removes all items for which `done` is true except the last one, and returns that item.
 #[inline]
-pub(super) fn drain_done_except_last<T: Copy>(items: &mut Vec<T>, done: impl Fn(&T) -> bool) -> Option<T> {
+pub(super) fn drop_done_items_but_last<T: Copy>(items: &mut Vec<T>, done: impl Fn(&T) -> bool) -> Option<T> {
     let over = last_position_where(items, done)?;
     match items[over..] {
         [last] => items[0] = last,
@@ -60,83 +60,88 @@ pub(super) fn drain_done_except_last<T: Copy>(items: &mut Vec<T>, done: impl Fn(
 
 impl RaftLog {
     /// Returns the index of the last entry, including entries still in transit.
-    pub(super) fn last_index(&self) -> Index {
-        self.last
+    pub(super) fn last_index(&self) -> LogIndex {
+        self.last_index
     }
 
     /// Returns the index of the last entry that the member has received by `now`.
-    pub(super) fn received_index(&self, now: Time) -> Index {
-        self.writes.iter().find(|write| write.arrives > now).map_or(self.last, |write| write.first - 1)
+    pub(super) fn received_index(&self, now: Time) -> LogIndex {
+        self.writes.iter().find(|write| write.arrives_at > now).map_or(self.last_index, |write| write.first_index - 1)
     }
 
     /// Returns the index of the last entry that is on disk at `now`.
-    pub(super) fn durable_index(&self, now: Time) -> Index {
-        self.writes.iter().find(|write| write.durable > now).map_or(self.last, |write| write.first - 1)
+    pub(super) fn durable_index(&self, now: Time) -> LogIndex {
+        self.writes.iter().find(|write| write.durable_at > now).map_or(self.last_index, |write| write.first_index - 1)
     }
 
     /// Returns when entry `index` becomes durable, or `Time::NEVER` if the log does not contain it.
-    pub(super) fn durable_at(&self, index: Index) -> Time {
-        if index > self.last {
+    pub(super) fn durable_at(&self, index: LogIndex) -> Time {
+        if index > self.last_index {
             return Time::NEVER;
         }
-        self.writes.iter().find(|write| write.last >= index).map_or(Time::ZERO, |write| write.durable)
+        self.writes.iter().find(|write| write.last_index >= index).map_or(Time::ZERO, |write| write.durable_at)
     }
 
     /// Returns the latest arrival time of an entry at or before `now`, or `Time::ZERO` if none is recorded.
     pub(super) fn last_entry_arrival_time(&self, now: Time) -> Time {
-        self.writes.iter().rev().map(|write| write.arrives).find(|at| *at <= now).unwrap_or(Time::ZERO)
+        self.writes.iter().rev().map(|write| write.arrives_at).find(|at| *at <= now).unwrap_or(Time::ZERO)
     }
 
     /// Returns when the most recently appended entry becomes durable.
     pub(super) fn last_durable_at(&self) -> Time {
-        self.writes.last().map_or(Time::ZERO, |write| write.durable)
+        self.writes.last().map_or(Time::ZERO, |write| write.durable_at)
     }
 
     /// Returns the term of entry `index`, or `None` if the log does not contain it. Index 0 has term 0.
-    pub(super) fn term_at(&self, index: Index) -> Option<Term> {
+    pub(super) fn term_at(&self, index: LogIndex) -> Option<Term> {
         match index {
             0 => Some(0),
-            index if index > self.last => None,
-            index => self.runs.iter().rev().find(|run| run.first <= index).map(|run| run.term),
+            index if index > self.last_index => None,
+            index => self.term_ranges.iter().rev().find(|run| run.first_index <= index).map(|run| run.term),
         }
     }
 
     /// Returns the term and index of the last entry received by `now`. Voters compare this pair to decide whether a
     /// candidate's log is up to date.
-    pub(super) fn last_term_and_index(&self, now: Time) -> (Term, Index) {
+    pub(super) fn last_term_and_index(&self, now: Time) -> (Term, LogIndex) {
         let last = self.received_index(now);
         (self.term_at(last).unwrap_or(0), last)
     }
 
     /// Appends one entry and returns its index.
-    pub(super) fn append(&mut self, term: Term, arrives_at: Time, durable_at: Time) -> Index {
-        self.last += 1;
-        if self.runs.last().is_none_or(|run| run.term != term) {
-            self.runs.push(SameTermEntries { first: self.last, term });
+    pub(super) fn append(&mut self, term: Term, arrives_at: Time, durable_at: Time) -> LogIndex {
+        self.last_index += 1;
+        if self.term_ranges.last().is_none_or(|run| run.term != term) {
+            self.term_ranges.push(SameTermEntries { first_index: self.last_index, term });
         }
-        self.writes.push(LogWrite { first: self.last, last: self.last, arrives: arrives_at, durable: durable_at });
-        self.last
+        self.writes.push(LogWrite {
+            first_index: self.last_index,
+            last_index: self.last_index,
+            arrives_at,
+            durable_at,
+        });
+        self.last_index
     }
 
     /// Returns the index and arrival time of each in-transit entry. `after` is the index of the last entry already
     /// received.
-    pub(super) fn entries_in_transit(&self, after: Index) -> Vec<(Index, Time)> {
-        let later = self.writes.iter().filter(|write| write.first > after);
-        later.flat_map(|write| (write.first..=write.last).map(|index| (index, write.arrives))).collect()
+    pub(super) fn entries_in_transit(&self, after: LogIndex) -> Vec<(LogIndex, Time)> {
+        let later = self.writes.iter().filter(|write| write.first_index > after);
+        later.flat_map(|write| (write.first_index..=write.last_index).map(|index| (index, write.arrives_at))).collect()
     }
 
     /// Discards the timing records of entries that are already durable. Keeps the newest, because its arrival may be
     /// the last contact with the leader.
     pub(super) fn prune_write_times(&mut self, now: Time) {
-        drain_done_except_last(&mut self.writes, |write| write.durable <= now);
+        drop_done_items_but_last(&mut self.writes, |write| write.durable_at <= now);
     }
 
     /// Extends this log to `upto` if `other` merely continues it in the same term, and returns whether it did. Records
     /// no write times, so use it only for logs that never crash.
-    pub(super) fn extend_in_same_term(&mut self, other: &RaftLog, upto: Index) -> bool {
-        let goes_on = self.runs == other.runs && (self.last..=other.last).contains(&upto);
+    pub(super) fn extend_in_same_term(&mut self, other: &RaftLog, upto: LogIndex) -> bool {
+        let goes_on = self.term_ranges == other.term_ranges && (self.last_index..=other.last_index).contains(&upto);
         if goes_on {
-            self.last = upto;
+            self.last_index = upto;
         }
         goes_on
     }
@@ -147,15 +152,15 @@ impl RaftLog {
     }
 
     /// Drops all entries after `last_kept_index`.
-    pub(super) fn truncate(&mut self, last_kept_index: Index) {
-        if last_kept_index >= self.last {
+    pub(super) fn truncate(&mut self, last_kept_index: LogIndex) {
+        if last_kept_index >= self.last_index {
             return;
         }
-        self.last = last_kept_index;
-        self.runs.retain(|run| run.first <= last_kept_index);
-        self.writes.retain(|write| write.first <= last_kept_index);
+        self.last_index = last_kept_index;
+        self.term_ranges.retain(|run| run.first_index <= last_kept_index);
+        self.writes.retain(|write| write.first_index <= last_kept_index);
         if let Some(write) = self.writes.last_mut() {
-            write.last = write.last.min(last_kept_index);
+            write.last_index = write.last_index.min(last_kept_index);
         }
     }
 
@@ -166,41 +171,42 @@ impl RaftLog {
     }
 
     /// Returns the last index up to which the two logs are identical.
-    pub(super) fn common_prefix_end(&self, other: &RaftLog) -> Index {
-        let shorter = self.last.min(other.last);
-        let same = self.runs.iter().zip(&other.runs).take_while(|(mine, theirs)| mine == theirs).count();
-        let next = [self.runs.get(same), other.runs.get(same)];
-        next.iter().flatten().fold(shorter, |limit, run| limit.min(run.first - 1))
+    pub(super) fn common_prefix_end(&self, other: &RaftLog) -> LogIndex {
+        let shorter = self.last_index.min(other.last_index);
+        let same = self.term_ranges.iter().zip(&other.term_ranges).take_while(|(mine, theirs)| mine == theirs).count();
+        let next = [self.term_ranges.get(same), other.term_ranges.get(same)];
+        next.iter().flatten().fold(shorter, |limit, run| limit.min(run.first_index - 1))
     }
 
     /// Copies `other` up to `upto`, replacing conflicting entries. Returns whether any entry was new.
-    pub(super) fn copy_from(&mut self, other: &RaftLog, upto: Index, now: Time, durable_at: Time) -> bool {
+    pub(super) fn copy_from(&mut self, other: &RaftLog, upto: LogIndex, now: Time, durable_at: Time) -> bool {
         let same = self.common_prefix_end(other);
         if same >= upto {
             return false;
         }
         self.truncate(same);
-        for run in &other.runs {
-            if run.first > same && run.first <= upto {
-                self.runs.push(*run);
+        for run in &other.term_ranges {
+            if run.first_index > same && run.first_index <= upto {
+                self.term_ranges.push(*run);
             }
         }
         if let Some(term) = other.term_at(same + 1)
-            && self.runs.last().is_none_or(|run| run.term != term && run.first <= same)
+            && self.term_ranges.last().is_none_or(|run| run.term != term && run.first_index <= same)
         {
-            self.runs.push(SameTermEntries { first: same + 1, term });
+            self.term_ranges.push(SameTermEntries { first_index: same + 1, term });
         }
-        self.last = upto;
-        self.writes.push(LogWrite { first: same + 1, last: upto, arrives: now, durable: durable_at });
+        self.last_index = upto;
+        self.writes.push(LogWrite { first_index: same + 1, last_index: upto, arrives_at: now, durable_at });
         true
     }
 
     /// Returns an index after the logs' common prefix at which both have the same term, which violates Raft's Log
     /// Matching property.
-    pub(super) fn find_log_mismatch(&self, other: &RaftLog) -> Option<Index> {
+    pub(super) fn find_log_mismatch(&self, other: &RaftLog) -> Option<LogIndex> {
         let from = self.common_prefix_end(other) + 1;
-        let upto = self.last.min(other.last);
-        let starts = self.runs.iter().chain(&other.runs).map(|run| run.first).filter(|first| *first > from);
+        let upto = self.last_index.min(other.last_index);
+        let starts =
+            self.term_ranges.iter().chain(&other.term_ranges).map(|run| run.first_index).filter(|first| *first > from);
         starts.chain([from]).filter(|index| *index <= upto).find(|index| self.term_at(*index) == other.term_at(*index))
     }
 }

@@ -2,7 +2,7 @@
 
 use super::delays::{DiskWriteKind, EtcdSettings};
 use super::leader_state::LeaderState;
-use super::log::{Index, RaftLog, Term, drain_done_except_last};
+use super::log::{LogIndex, RaftLog, Term, drop_done_items_but_last};
 use super::membership::MemberSet;
 use crate::base::{Span, Time, Version};
 use crate::world::messages::effects::Ctx;
@@ -18,7 +18,7 @@ pub(super) enum ProcessState {
     /// requests.
     Draining,
     /// Client connections are closed. The process transfers leadership if it is the leader, and then exits.
-    Leaving,
+    Exiting,
 }
 
 /// A member's role in the Raft protocol.
@@ -46,7 +46,7 @@ pub(super) struct HardState {
 pub enum Ask {
     /// A pre-vote, which asks whether the candidate would get the vote without changing any term.
     Pre,
-    /// A regular vote request.
+    /// A regular Raft vote request, as opposed to a pre-vote or one for a leadership transfer.
     Vote,
     /// A vote request during a leadership transfer. Voters consider it even if they recently heard from the leader.
     HandOver,
@@ -55,11 +55,11 @@ pub enum Ask {
 /// The state of a candidate's election campaign.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Campaign {
-    pub(super) ask: Ask,
+    pub(super) vote_kind: Ask,
     /// The Raft term for which the candidate is requesting votes.
     pub(super) term: Term,
     /// The term and index of the candidate's last log entry when the campaign started.
-    pub(super) tip: (Term, Index),
+    pub(super) last_log_entry: (Term, LogIndex),
     /// Bit mask of the members that granted their vote.
     pub(super) granted: MemberSet,
     /// Bit mask of the members that rejected the vote request.
@@ -70,61 +70,60 @@ pub(super) struct Campaign {
 #[derive(Clone, Debug)]
 pub(super) struct Member {
     pub(super) process: ProcessState,
-    pub(super) linked: bool,
+    pub(super) network_up: bool,
     /// Minimum fsync latency imposed by an injected slow-disk fault. Zero if the disk is healthy.
-    pub(super) stall: Span,
+    pub(super) min_fsync_latency: Span,
     /// Cached replication delays for the next few log entries.
-    pub(super) ahead: super::delays::ReplicationDelayCache,
+    pub(super) delay_cache: super::delays::ReplicationDelayCache,
     /// Whether the member's data is corrupt, which makes its next start fail.
     pub(super) corrupt: bool,
     /// If a start failed because of corrupt data, the etcd version to start once the data is repaired.
-    pub(super) kept_down: Option<Version>,
-    /// Whether the member has been removed from the cluster.
+    pub(super) version_awaiting_repair: Option<Version>,
     pub(super) removed: bool,
     /// Whether the member has started at least once, and has therefore published its name to the cluster.
-    pub(super) published: bool,
+    pub(super) has_ever_started: bool,
     /// When the member last became reachable by its peers. Zero if it has been reachable for the whole run.
-    pub(super) since: Time,
+    pub(super) reachable_since: Time,
     /// The etcd version of the most recently started process.
     pub(super) version: Version,
     /// Whether an API server has watches open on this member. Watches never close on their own.
-    pub(super) watched: bool,
+    pub(super) has_open_watches: bool,
     /// Number of times the process has started. Events carry this number so that those of an earlier process are
     /// ignored.
-    pub(super) starts: u32,
+    pub(super) start_count: u32,
     /// The time of the current process's first Raft tick.
-    pub(super) phase: Time,
+    pub(super) first_tick_at: Time,
     pub(super) pre_vote: bool,
-    pub(super) hard: HardState,
+    pub(super) hard_state: HardState,
     /// Recent writes of the term and vote, oldest first, each with the time at which it becomes durable.
-    pub(super) disk: Vec<(HardState, Time)>,
+    pub(super) hard_state_writes: Vec<(HardState, Time)>,
     pub(super) log: RaftLog,
-    pub(super) commit: Index,
+    pub(super) commit_index: LogIndex,
     /// The highest commit index received from a leader. It may cover entries that have not arrived yet.
-    pub(super) told: Index,
+    pub(super) leader_commit_index: LogIndex,
     pub(super) role: RaftRole,
-    pub(super) lead: Option<u8>,
+    pub(super) leader: Option<u8>,
     /// When the election timer was last reset. Not updated for each heartbeat; `Etcd::close_replication_stream` brings
     /// it up to date when heartbeats stop.
-    pub(super) heard: Time,
+    pub(super) election_timer_reset_at: Time,
     /// Number of ticks by which the election timer was fast-forwarded after startup.
-    pub(super) credit: u32,
+    pub(super) fast_forwarded_ticks: u32,
     /// When the election timer was fast-forwarded. Only a timer reset at or after this time undoes the fast-forward.
-    pub(super) credited: Time,
+    pub(super) fast_forwarded_at: Time,
     /// The randomized election timeout, in ticks.
-    pub(super) patience: u32,
+    pub(super) election_timeout_ticks: u32,
     /// Number of times the election timeout has been sampled in the current term.
-    pub(super) redraws: u32,
+    pub(super) timeout_sample_count: u32,
     /// Generation of the election timer. A `Campaign` event with a different generation is ignored.
-    pub(super) alarm: u32,
+    pub(super) timer_generation: u32,
     /// Ticks since the election timer was reset. Used only by tests that simulate every Raft tick (eager mode).
-    pub(super) elapsed: u32,
+    pub(super) election_elapsed_ticks: u32,
     /// Whether this process's one-time fast-forward of its election timer has been scheduled or is unnecessary.
-    pub(super) advanced: bool,
+    pub(super) fast_forward_handled: bool,
     /// When the current process started.
-    pub(super) started: Time,
-    pub(super) ballot: Option<Campaign>,
-    pub(super) leading: Option<LeaderState>,
+    pub(super) started_at: Time,
+    pub(super) campaign: Option<Campaign>,
+    pub(super) leader_state: Option<LeaderState>,
 }
 
 impl Member {
@@ -141,19 +140,19 @@ impl Member {
         log.append(1, now, now);
         Member {
             process: ProcessState::Up,
-            watched: true,
-            published: true,
+            has_open_watches: true,
+            has_ever_started: true,
             version: version_and_pre_vote.0,
             pre_vote: version_and_pre_vote.1,
-            hard,
-            disk: vec![(hard, now)],
+            hard_state: hard,
+            hard_state_writes: vec![(hard, now)],
             log,
-            commit: 1,
-            told: 1,
-            lead: Some(leader as u8),
-            heard: now,
-            advanced: true,
-            started: now,
+            commit_index: 1,
+            leader_commit_index: 1,
+            leader: Some(leader as u8),
+            election_timer_reset_at: now,
+            fast_forward_handled: true,
+            started_at: now,
             ..Member::not_yet_joined(tick_offset)
         }
     }
@@ -162,37 +161,37 @@ impl Member {
     pub(super) fn not_yet_joined(tick_offset: Time) -> Member {
         Member {
             process: ProcessState::Down,
-            linked: true,
-            stall: Span::ZERO,
-            ahead: Default::default(),
+            network_up: true,
+            min_fsync_latency: Span::ZERO,
+            delay_cache: Default::default(),
             corrupt: false,
-            kept_down: None,
+            version_awaiting_repair: None,
             removed: false,
-            published: false,
-            since: Time::ZERO,
+            has_ever_started: false,
+            reachable_since: Time::ZERO,
             version: Version::default(),
-            watched: false,
-            starts: 0,
-            phase: tick_offset,
+            has_open_watches: false,
+            start_count: 0,
+            first_tick_at: tick_offset,
             pre_vote: false,
-            hard: HardState::default(),
-            disk: Vec::new(),
+            hard_state: HardState::default(),
+            hard_state_writes: Vec::new(),
             log: RaftLog::default(),
-            commit: 0,
-            told: 0,
+            commit_index: 0,
+            leader_commit_index: 0,
             role: RaftRole::Follower,
-            lead: None,
-            heard: Time::ZERO,
-            credit: 0,
-            credited: Time::ZERO,
-            patience: 0,
-            redraws: 0,
-            alarm: 0,
-            elapsed: 0,
-            advanced: false,
-            started: Time::ZERO,
-            ballot: None,
-            leading: None,
+            leader: None,
+            election_timer_reset_at: Time::ZERO,
+            fast_forwarded_ticks: 0,
+            fast_forwarded_at: Time::ZERO,
+            election_timeout_ticks: 0,
+            timeout_sample_count: 0,
+            timer_generation: 0,
+            election_elapsed_ticks: 0,
+            fast_forward_handled: false,
+            started_at: Time::ZERO,
+            campaign: None,
+            leader_state: None,
         }
     }
 
@@ -201,54 +200,53 @@ impl Member {
     }
 
     pub(super) fn is_leader(&self) -> bool {
-        self.leading.is_some()
+        self.leader_state.is_some()
     }
 
     /// Returns the highest log index that this member knows to be committed. If it learns of a commit before it
     /// receives the entry, the entry counts from its arrival.
-    pub(super) fn commit_index(&self, now: Time) -> Index {
-        if self.told <= self.commit {
-            self.commit
+    pub(super) fn commit_index(&self, now: Time) -> LogIndex {
+        if self.leader_commit_index <= self.commit_index {
+            self.commit_index
         } else {
-            self.commit.max(self.told.min(self.log.received_index(now)))
+            self.commit_index.max(self.leader_commit_index.min(self.log.received_index(now)))
         }
     }
 
     /// Returns the time of this member's `n`-th Raft tick after `at`.
     pub(super) fn nth_tick_after(&self, at: Time, n: u32, tick: Span) -> Time {
-        (at + Span::nanos(1)).next_tick(self.phase, tick) + tick * u64::from(n.saturating_sub(1))
+        (at + Span::nanos(1)).next_tick(self.first_tick_at, tick) + tick * u64::from(n.saturating_sub(1))
     }
 
     /// Returns when the election timeout will expire if the timer is not reset.
     pub(super) fn election_deadline(&self, settings: &EtcdSettings) -> Time {
-        let ticks = self.patience.saturating_sub(self.credit).max(1);
-        self.nth_tick_after(self.heard, ticks, settings.tick)
+        let ticks = self.election_timeout_ticks.saturating_sub(self.fast_forwarded_ticks).max(1);
+        self.nth_tick_after(self.election_timer_reset_at, ticks, settings.tick_interval)
     }
 
     /// Returns the number of ticks since the election timer was reset, including fast-forwarded ticks.
     pub(super) fn election_ticks_elapsed(&self, now: Time, settings: &EtcdSettings) -> u32 {
-        let count = |at: Time| match at.last_tick(self.phase, settings.tick) {
-            Some(tick) => tick.since(self.phase).as_nanos() / settings.tick.as_nanos() + 1,
+        let count = |at: Time| match at.last_tick(self.first_tick_at, settings.tick_interval) {
+            Some(tick) => tick.since(self.first_tick_at).as_nanos() / settings.tick_interval.as_nanos() + 1,
             None => 0,
         };
-        let passed = count(now).saturating_sub(count(self.heard));
-        self.credit.saturating_add(passed.min(u64::from(u16::MAX)) as u32)
+        let passed = count(now).saturating_sub(count(self.election_timer_reset_at));
+        self.fast_forwarded_ticks.saturating_add(passed.min(u64::from(u16::MAX)) as u32)
     }
 
-    /// Resets the election timer.
     pub(super) fn reset_election_timer(&mut self, at: Time) {
-        self.heard = self.heard.max(at);
-        if at >= self.credited {
-            self.credit = 0;
+        self.election_timer_reset_at = self.election_timer_reset_at.max(at);
+        if at >= self.fast_forwarded_at {
+            self.fast_forwarded_ticks = 0;
         }
-        self.elapsed = 0;
+        self.election_elapsed_ticks = 0;
     }
 
     /// Samples a new randomized election timeout, as etcd does on every change of term or role.
     pub(super) fn resample_election_timeout(&mut self, member: usize, settings: &EtcdSettings, ctx: &Ctx<'_>) {
-        let ordinal = (u64::from(self.hard.term) << 20) + u64::from(self.redraws);
-        self.patience = settings.sample_election_ticks(ctx, member, ordinal);
-        self.redraws += 1;
+        let ordinal = (u64::from(self.hard_state.term) << 20) + u64::from(self.timeout_sample_count);
+        self.election_timeout_ticks = settings.sample_election_ticks(ctx, member, ordinal);
+        self.timeout_sample_count += 1;
     }
 
     /// Sets a new term and vote, starts writing them to disk, and returns when they become durable.
@@ -260,16 +258,18 @@ impl Member {
         settings: &EtcdSettings,
         ctx: &Ctx<'_>,
     ) -> Time {
-        if hard_state.term != self.hard.term {
-            self.redraws = 0;
+        if hard_state.term != self.hard_state.term {
+            self.timeout_sample_count = 0;
         }
-        self.hard = hard_state;
-        let before = self.disk.last().map_or(Time::ZERO, |(_, durable)| *durable);
+        self.hard_state = hard_state;
+        let before = self.hard_state_writes.last().map_or(Time::ZERO, |(_, durable)| *durable);
         let durable = (at
-            + settings.fsync_delay(ctx, member, DiskWriteKind::Ballot, u64::from(hard_state.term)).max(self.stall))
+            + settings
+                .fsync_delay(ctx, member, DiskWriteKind::HardState, u64::from(hard_state.term))
+                .max(self.min_fsync_latency))
         .max(before);
-        drain_done_except_last(&mut self.disk, |(_, durable)| *durable <= at);
-        self.disk.push((hard_state, durable));
+        drop_done_items_but_last(&mut self.hard_state_writes, |(_, durable)| *durable <= at);
+        self.hard_state_writes.push((hard_state, durable));
         durable
     }
 
@@ -279,19 +279,19 @@ impl Member {
         self.log.drop_unsynced(now);
         // The commit index may cover entries that were not yet persisted. The member will learn it again from the
         // leader.
-        self.commit = self.commit.min(self.log.last_index());
-        self.told = self.told.min(self.log.last_index());
-        self.disk.retain(|(_, durable)| *durable <= now);
-        let newest = self.disk.last().map_or(HardState::default(), |(hard, _)| *hard);
-        if newest.term != self.hard.term {
-            self.redraws = 0;
+        self.commit_index = self.commit_index.min(self.log.last_index());
+        self.leader_commit_index = self.leader_commit_index.min(self.log.last_index());
+        self.hard_state_writes.retain(|(_, durable)| *durable <= now);
+        let newest = self.hard_state_writes.last().map_or(HardState::default(), |(hard, _)| *hard);
+        if newest.term != self.hard_state.term {
+            self.timeout_sample_count = 0;
         }
-        self.hard = newest;
+        self.hard_state = newest;
         self.role = RaftRole::Follower;
-        self.lead = None;
-        self.ballot = None;
-        self.alarm += 1;
-        self.credit = 0;
-        self.elapsed = 0;
+        self.leader = None;
+        self.campaign = None;
+        self.timer_generation += 1;
+        self.fast_forwarded_ticks = 0;
+        self.election_elapsed_ticks = 0;
     }
 }

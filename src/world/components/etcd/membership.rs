@@ -8,9 +8,9 @@
 //! Simplification: a second change is rejected while one is pending. In real etcd, the request waits until the client
 //! times out.
 
-use super::contact::StreamCloseReason;
-use super::log::Index;
+use super::log::LogIndex;
 use super::member::ProcessState;
+use super::peer_connections::StreamCloseReason;
 use super::{Etcd, EtcdEvent};
 use crate::base::{Span, Time, Version};
 use crate::world::behaviour::etcd::counts_promoted;
@@ -25,7 +25,7 @@ pub(super) type MemberSet = u64;
 
 /// How long a peer must have been connected to count as healthy for a membership change. Source: etcd `server.go`,
 /// HealthInterval.
-const MIN_CONNECTED_TIME: Span = Span::secs(5);
+const MIN_PEER_CONNECTED_TIME: Span = Span::secs(5);
 /// Maximum number of learners in a cluster. Source: etcd `api/membership/cluster.go`, maxLearners; configurable by a
 /// flag since 3.6.
 const LEARNERS_MAX: u32 = 1;
@@ -39,7 +39,7 @@ const REMOVED_EXIT_DELAY: Span = Span::secs(1);
 /// Source: etcd `server.go`, monitorVersionInterval.
 const VERSION_CHECK_INTERVAL: Span = Span::secs(4);
 /// The first etcd version that supports learners. Source: etcd CHANGELOG-3.4.
-const LEARNERS_SINCE: (u16, u16) = (3, 4);
+const FIRST_ETCD_VERSION_WITH_LEARNERS: (u16, u16) = (3, 4);
 
 /// A membership configuration of the etcd cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -73,14 +73,13 @@ impl MembershipConfig {
         }
         self
     }
-    /// Returns the number of voting members.
     pub(super) fn voter_count(self) -> usize {
         self.voters.count_ones() as usize
     }
     /// Returns the smallest value `v` such that `value_of(voter) <= v` for a quorum of voters, or `None` if there are
     /// no voters.
     #[inline]
-    pub(super) fn lowest_bound_for_quorum<T: Copy + Ord>(self, value_of: impl Fn(usize) -> T) -> Option<T> {
+    pub(super) fn quorum_threshold_value<T: Copy + Ord>(self, value_of: impl Fn(usize) -> T) -> Option<T> {
         let mut voting = self.voter_indices();
         // Fast path: this runs for every write, and almost every cluster has three voters.
         if let [Some(a), Some(b), Some(c), None] = [voting.next(), voting.next(), voting.next(), voting.next()] {
@@ -108,26 +107,26 @@ pub(super) struct PendingMemberChange {
     pub(super) request: RequestId,
     change: MemberChange,
     /// The index and term of the change's log entry, once the leader has appended it.
-    pub(super) entry: Option<(Index, super::log::Term)>,
+    pub(super) entry: Option<(LogIndex, super::log::Term)>,
 }
 
 /// The etcd cluster version, and any pending increase with the time at which it takes effect.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ClusterVersion {
-    now: Version,
-    next: Option<(Version, Time)>,
+    current: Version,
+    pending_increase: Option<(Version, Time)>,
 }
 
 impl ClusterVersion {
     pub(super) fn new(version: Version) -> ClusterVersion {
-        ClusterVersion { now: without_patch(version), next: None }
+        ClusterVersion { current: without_patch_number(version), pending_increase: None }
     }
     fn effective_at(self, now: Time) -> Version {
-        self.next.filter(|(_, at)| *at <= now).map_or(self.now, |(version, _)| version)
+        self.pending_increase.filter(|(_, at)| *at <= now).map_or(self.current, |(version, _)| version)
     }
 }
 
-fn without_patch(version: Version) -> Version {
+fn without_patch_number(version: Version) -> Version {
     Version::new(version.major, version.minor, 0)
 }
 
@@ -136,13 +135,13 @@ impl Etcd {
     #[inline]
     pub(super) fn config_known_to(&self, member: usize) -> MembershipConfig {
         match self.configs.last() {
-            Some((index, newest)) if *index <= self.members[member].commit => *newest,
-            Some(_) | None => self.config_of_lagging_member(member),
+            Some((index, newest)) if *index <= self.members[member].commit_index => *newest,
+            Some(_) | None => self.config_at_commit_index_of(member),
         }
     }
 
     #[inline(never)]
-    fn config_of_lagging_member(&self, member: usize) -> MembershipConfig {
+    fn config_at_commit_index_of(&self, member: usize) -> MembershipConfig {
         let commit = self.members[member].commit_index(self.now);
         let known = self.configs.iter().rev().find(|(index, _)| *index <= commit);
         known.map_or_else(MembershipConfig::default, |(_, config)| *config)
@@ -166,7 +165,7 @@ impl Etcd {
     /// Returns the current leader, voters and learners, as an upgrade tool would see them when listing members.
     pub fn member_list(&self) -> MemberList {
         let MembershipConfig { voters, learners } = self.latest_config();
-        MemberList { leader: self.shown.leader.map(|(member, _)| MasterId(member.into())), voters, learners }
+        MemberList { leader: self.reported_status.leader.map(|(member, _)| MasterId(member.into())), voters, learners }
     }
 
     /// Returns the cluster version, which determines the available features: the lowest minor version of any member, as
@@ -185,7 +184,7 @@ impl Etcd {
         let phase = ctx.now;
         self.members.push(super::member::Member::not_yet_joined(phase));
         for member in &mut self.members {
-            if let Some(leading) = &mut member.leading {
+            if let Some(leading) = &mut member.leader_state {
                 leading.streams.push(super::leader_state::ReplicationStream::closed());
             }
         }
@@ -202,17 +201,17 @@ impl Etcd {
         request: RequestId,
         ctx: &mut Ctx<'_>,
     ) -> Result<(), MemberRefusal> {
-        self.replay_isolated_timeouts(ctx);
-        let via = self.pick_member_to_ask(change).ok_or(MemberRefusal::NoLeader)?;
+        self.replay_isolated_election_timeouts(ctx);
+        let via = self.pick_member_for_change_request(change).ok_or(MemberRefusal::NoLeader)?;
         self.validate_member_change(change, via)?;
-        self.changing = Some(PendingMemberChange { request, change, entry: None });
+        self.pending_member_change = Some(PendingMemberChange { request, change, entry: None });
         self.accept_write(via, request, ctx);
         self.report_status_changes(ctx);
         Ok(())
     }
 
     /// Chooses a serving member to receive a membership request, preferring one that is not the subject of the change.
-    fn pick_member_to_ask(&self, change: MemberChange) -> Option<usize> {
+    fn pick_member_for_change_request(&self, change: MemberChange) -> Option<usize> {
         let about = change.member().0 as usize;
         let serving = self.serving_members();
         let serves = |member: &usize| serving & (1 << member) != 0;
@@ -220,9 +219,9 @@ impl Etcd {
         other.or_else(|| Some(about).filter(|about| *about < self.members.len() && serves(about)))
     }
 
-    fn validate_member_change(&self, change: MemberChange, asked_member: usize) -> Result<(), MemberRefusal> {
-        let (config, about) = (self.config_known_to(asked_member), change.member().0 as usize);
-        if self.changing.is_some() {
+    fn validate_member_change(&self, change: MemberChange, receiving_member: usize) -> Result<(), MemberRefusal> {
+        let (config, about) = (self.config_known_to(receiving_member), change.member().0 as usize);
+        if self.pending_member_change.is_some() {
             return Err(MemberRefusal::Pending);
         }
         match change {
@@ -234,20 +233,21 @@ impl Etcd {
             {
                 Err(MemberRefusal::Exists)
             }
-            MemberChange::AddVoter(_) => self.validate_member_add(true, asked_member),
-            MemberChange::AddLearner(_) => self.validate_member_add(false, asked_member),
-            MemberChange::Promote(_) => self.validate_learner_promotion(about, asked_member),
+            MemberChange::AddVoter(_) => self.validate_member_add(true, receiving_member),
+            MemberChange::AddLearner(_) => self.validate_member_add(false, receiving_member),
+            MemberChange::Promote(_) => self.validate_learner_promotion(about, receiving_member),
             MemberChange::Remove(_) if !config.contains(about) => Err(MemberRefusal::NotFound),
-            MemberChange::Remove(_) => self.validate_member_removal(about, asked_member),
+            MemberChange::Remove(_) => self.validate_member_removal(about, receiving_member),
         }
     }
 
-    fn validate_member_add(&self, as_voter: bool, asked_member: usize) -> Result<(), MemberRefusal> {
-        let config = self.config_known_to(asked_member);
+    fn validate_member_add(&self, as_voter: bool, receiving_member: usize) -> Result<(), MemberRefusal> {
+        let config = self.config_known_to(receiving_member);
         let started = self.count_started_members(config.voters);
         let size = config.voter_count() + 1;
         if !as_voter {
-            if !self.cluster_version().at_least(LEARNERS_SINCE.0, LEARNERS_SINCE.1) {
+            if !self.cluster_version().at_least(FIRST_ETCD_VERSION_WITH_LEARNERS.0, FIRST_ETCD_VERSION_WITH_LEARNERS.1)
+            {
                 return Err(MemberRefusal::NoLearners);
             }
             if config.learners.count_ones() >= LEARNERS_MAX {
@@ -256,27 +256,27 @@ impl Etcd {
         } else if started < size / 2 + 1 && !(started == 1 && size == 2) {
             return Err(MemberRefusal::NotEnoughStarted);
         }
-        match self.connected_voter_count(asked_member) == config.voter_count() {
+        match self.connected_voter_count(receiving_member) == config.voter_count() {
             true => Ok(()),
             false => Err(MemberRefusal::Unhealthy),
         }
     }
 
-    fn validate_learner_promotion(&self, member: usize, asked_member: usize) -> Result<(), MemberRefusal> {
-        let config = self.config_known_to(asked_member);
+    fn validate_learner_promotion(&self, member: usize, receiving_member: usize) -> Result<(), MemberRefusal> {
+        let config = self.config_known_to(receiving_member);
         if member >= self.members.len() || !config.contains(member) || config.is_voter(member) {
             return Err(MemberRefusal::NotFound);
         }
-        let leader = self.leader_of(asked_member).ok_or(MemberRefusal::NoLeader)?;
+        let leader = self.leader_of(receiving_member).ok_or(MemberRefusal::NoLeader)?;
         let size = config.voter_count() + 1;
         let started = self.count_started_members(config.voters)
-            + usize::from(counts_promoted(self.members[asked_member].version));
+            + usize::from(counts_promoted(self.members[receiving_member].version));
         if started < size / 2 + 1 {
             return Err(MemberRefusal::NotEnoughStarted);
         }
         let own = self.members[leader].log.durable_index(self.now);
-        let has = self.members[leader].leading.as_ref().map_or(0, |leading| match self.eager {
-            true => leading.streams[member].counted,
+        let has = self.members[leader].leader_state.as_ref().map_or(0, |leading| match self.simulates_every_tick {
+            true => leading.streams[member].eager_mode_match_index,
             false => leading.streams[member].match_index_at(self.now),
         });
         match has * 100 >= own * LEARNER_READY_PERCENT {
@@ -285,8 +285,8 @@ impl Etcd {
         }
     }
 
-    fn validate_member_removal(&self, member: usize, asked_member: usize) -> Result<(), MemberRefusal> {
-        let config = self.config_known_to(asked_member);
+    fn validate_member_removal(&self, member: usize, receiving_member: usize) -> Result<(), MemberRefusal> {
+        let config = self.config_known_to(receiving_member);
         if !config.is_voter(member) {
             return Ok(());
         }
@@ -296,27 +296,27 @@ impl Etcd {
             return Err(MemberRefusal::NotEnoughStarted);
         }
         // Removing an unreachable member is allowed, because it is not part of the active quorum.
-        if member != asked_member && !self.are_connected(asked_member, member) {
+        if member != receiving_member && !self.are_connected(receiving_member, member) {
             return Ok(());
         }
-        match self.connected_voter_count(asked_member).saturating_sub(1) < 1 + (config.voter_count() - 1) / 2 {
+        match self.connected_voter_count(receiving_member).saturating_sub(1) < 1 + (config.voter_count() - 1) / 2 {
             true => Err(MemberRefusal::Unhealthy),
             false => Ok(()),
         }
     }
 
     fn count_started_members(&self, set: MemberSet) -> usize {
-        let started = |(member, me): &(usize, &super::member::Member)| set & (1 << member) != 0 && me.published;
+        let started = |(member, me): &(usize, &super::member::Member)| set & (1 << member) != 0 && me.has_ever_started;
         self.members.iter().enumerate().filter(started).count()
     }
 
-    /// Returns the number of voters that this member has been connected to for at least `MIN_CONNECTED_TIME`, including
+    /// Returns the number of voters that this member has been connected to for at least `MIN_PEER_CONNECTED_TIME`, including
     /// itself.
     fn connected_voter_count(&self, member: usize) -> usize {
         let config = self.config_known_to(member);
         let long = |other: usize| {
-            let since = self.members[member].since.max(self.members[other].since);
-            since == Time::ZERO || since + MIN_CONNECTED_TIME <= self.now
+            let since = self.members[member].reachable_since.max(self.members[other].reachable_since);
+            since == Time::ZERO || since + MIN_PEER_CONNECTED_TIME <= self.now
         };
         let counts = |other: &usize| {
             config.is_voter(*other) && (*other == member || (self.are_connected(member, *other) && long(*other)))
@@ -325,25 +325,25 @@ impl Etcd {
     }
 
     /// Records the log entry of `request`, if it is the pending membership change.
-    pub(super) fn record_member_change_entry(&mut self, request: RequestId, entry: (Index, super::log::Term)) {
-        if let Some(changing) = self.changing.as_mut().filter(|changing| changing.request == request) {
+    pub(super) fn record_member_change_entry(&mut self, request: RequestId, entry: (LogIndex, super::log::Term)) {
+        if let Some(changing) = self.pending_member_change.as_mut().filter(|changing| changing.request == request) {
             changing.entry = Some(entry);
         }
     }
 
     /// Clears the pending membership change if it is the failed `request` and never reached the log.
     pub(super) fn clear_failed_member_change(&mut self, request: RequestId) {
-        if self.changing.is_some_and(|changing| changing.request == request && changing.entry.is_none()) {
-            self.changing = None;
+        if self.pending_member_change.is_some_and(|changing| changing.request == request && changing.entry.is_none()) {
+            self.pending_member_change = None;
         }
     }
 
     /// Applies and returns the pending membership change if committing up to `upto` includes it. Discards the change if
     /// its entry was overwritten.
-    pub(super) fn apply_committed_member_change(&mut self, leader: usize, upto: Index) -> Option<MemberChange> {
-        let PendingMemberChange { change, entry, .. } = self.changing?;
+    pub(super) fn apply_committed_member_change(&mut self, leader: usize, upto: LogIndex) -> Option<MemberChange> {
+        let PendingMemberChange { change, entry, .. } = self.pending_member_change?;
         let (index, term) = entry.filter(|(index, _)| *index <= upto)?;
-        self.changing = None;
+        self.pending_member_change = None;
         if self.members[leader].log.term_at(index) != Some(term) {
             return None;
         }
@@ -368,13 +368,13 @@ impl Etcd {
     fn disconnect_removed_member(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         let knows = self.receives_heartbeats(member) || self.members[member].is_leader();
         for other in 0..self.members.len() {
-            self.close_replication_stream(other, member, StreamCloseReason::Cut, ctx);
-            self.close_replication_stream(member, other, StreamCloseReason::Cut, ctx);
+            self.close_replication_stream(other, member, StreamCloseReason::LinkDown, ctx);
+            self.close_replication_stream(member, other, StreamCloseReason::LinkDown, ctx);
         }
         let me = &mut self.members[member];
         me.removed = true;
         if knows && me.is_running() {
-            let event = EtcdEvent::Expelled { member: member as u8, start: me.starts };
+            let event = EtcdEvent::Expelled { member: member as u8, start: me.start_count };
             self.schedule_after(REMOVED_EXIT_DELAY, event, ctx);
         }
         self.schedule_all_write_timeouts(ctx);
@@ -382,7 +382,7 @@ impl Etcd {
 
     /// Stops a removed member's process, unless it has already stopped or restarted.
     pub(super) fn stop_removed_member(&mut self, member: usize, start_count: u32, ctx: &mut Ctx<'_>) {
-        if self.members[member].starts == start_count && self.members[member].process != ProcessState::Down {
+        if self.members[member].start_count == start_count && self.members[member].process != ProcessState::Down {
             self.kill(member, ctx);
         }
     }
@@ -390,10 +390,10 @@ impl Etcd {
     /// Returns whether a member may start with this etcd version: the cluster's data must not be lost, the member must
     /// belong to the cluster, and its minor version must not be below the cluster version.
     pub(super) fn may_start(&self, member: usize, version: Version) -> bool {
-        !self.lost
+        !self.all_data_lost
             && self.latest_config().contains(member)
             && !self.members[member].removed
-            && without_patch(version) >= self.cluster_version()
+            && without_patch_number(version) >= self.cluster_version()
     }
 
     /// Schedules an increase of the cluster version to the lowest member version, if all members are running a newer
@@ -402,9 +402,10 @@ impl Etcd {
         let known = self.cluster_version();
         let config = self.latest_config();
         let members = || self.members.iter().enumerate().filter(|(member, _)| config.contains(*member));
-        let oldest = members().map(|(_, me)| without_patch(me.version)).min();
+        let oldest = members().map(|(_, me)| without_patch_number(me.version)).min();
         let next = oldest.filter(|oldest| *oldest > known && members().all(|(_, me)| me.is_running()));
         let round = (self.now + Span::nanos(1)).next_tick(Time::ZERO, VERSION_CHECK_INTERVAL);
-        self.cluster_version = ClusterVersion { now: known, next: next.map(|version| (version, round)) };
+        self.cluster_version =
+            ClusterVersion { current: known, pending_increase: next.map(|version| (version, round)) };
     }
 }

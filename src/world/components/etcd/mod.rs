@@ -14,7 +14,6 @@
 //! - A forwarded proposal gets its index in the leader's log when it is sent.
 
 mod clients;
-mod contact;
 mod delays;
 mod eager;
 mod election;
@@ -24,9 +23,10 @@ mod leader_state;
 mod log;
 mod member;
 mod membership;
+mod peer_connections;
+mod process_lifecycle;
 mod replication;
 mod restore;
-mod stop;
 #[cfg(test)]
 mod tests;
 
@@ -35,14 +35,14 @@ pub use invariants::Broken;
 pub use member::Ask;
 
 use self::clients::PendingWrite;
-use self::contact::StreamCloseReason;
-use self::delays::{EtcdSettings, member_rng_name};
+use self::delays::{EtcdSettings, member_rng_stream_name};
 use self::invariants::SafetyHistory;
-use self::leader_state::{LeaderState, StreamState};
-use self::log::Index;
+use self::leader_state::{LeaderState, ReplicationStreamState};
+use self::log::LogIndex;
 use self::log::Term;
 use self::member::{Member, ProcessState};
 use self::membership::{ClusterVersion, MemberSet, MembershipConfig, PendingMemberChange};
+use self::peer_connections::StreamCloseReason;
 use crate::base::{Span, Time};
 use crate::world::behaviour::etcd_pre_vote;
 use crate::world::ids::{MasterId, RequestId};
@@ -128,26 +128,26 @@ pub enum EtcdEvent {
 pub struct Etcd {
     settings: EtcdSettings,
     members: Vec<Member>,
-    waiting: Vec<PendingWrite>,
+    pending_writes: Vec<PendingWrite>,
     /// Reusable buffer for the writes that one commit completes. Empty between commits.
-    stored: Vec<(Index, Term, RequestId, bool)>,
+    committed_writes_buffer: Vec<(LogIndex, Term, RequestId, bool)>,
     /// Reusable buffer for the highest log index that each member has acknowledged.
-    matched: Vec<Index>,
+    match_index_buffer: Vec<LogIndex>,
     history: SafetyHistory,
-    shown: ReportedStatus,
+    reported_status: ReportedStatus,
     /// Every committed membership configuration, oldest first, with the index of the log entry that introduced it.
-    configs: Vec<(Index, MembershipConfig)>,
+    configs: Vec<(LogIndex, MembershipConfig)>,
     /// The membership change that has been proposed but not yet committed, if any.
-    changing: Option<PendingMemberChange>,
+    pending_member_change: Option<PendingMemberChange>,
     cluster_version: ClusterVersion,
     /// Bit mask of the voters that cannot reach any other voter. Their campaigns reach no peer, so they are computed on
     /// demand instead of being scheduled as events.
-    alone: MemberSet,
+    isolated_voters: MemberSet,
     /// Pairs of members between which the network path is cut.
-    cuts: Vec<(u8, u8)>,
+    partitioned_pairs: Vec<(u8, u8)>,
     /// Whether all members have lost their data. No member can start until a snapshot is restored.
-    lost: bool,
-    eager: bool,
+    all_data_lost: bool,
+    simulates_every_tick: bool,
     now: Time,
 }
 
@@ -155,7 +155,7 @@ pub struct Etcd {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct ReportedStatus {
     serving: MemberSet,
-    up: u32,
+    voters_up: u32,
     voters: u32,
     leader: Option<(u8, Term)>,
 }
@@ -172,31 +172,32 @@ impl Etcd {
         Etcd::build(spec, members, true, ctx)
     }
 
-    fn build(spec: &EtcdSpec, members: u32, every_message: bool, ctx: &mut Ctx<'_>) -> Etcd {
+    fn build(spec: &EtcdSpec, member_count: u32, simulate_every_message: bool, ctx: &mut Ctx<'_>) -> Etcd {
         let settings = EtcdSettings::new(spec, ctx);
-        let count = members.clamp(1, MEMBERS_MAX) as usize;
+        let count = member_count.clamp(1, MEMBERS_MAX) as usize;
         let group = crate::base::Name::new("etcd");
         let leader = ctx.draw(Purpose::Placement, group, 0).below(count as u64) as usize;
         let pre_vote = spec.pre_vote.unwrap_or_else(|| etcd_pre_vote(spec.from));
         let mut etcd = Etcd {
             settings,
             members: Vec::with_capacity(count),
-            waiting: Vec::new(),
-            stored: Vec::new(),
-            matched: Vec::new(),
+            pending_writes: Vec::new(),
+            committed_writes_buffer: Vec::new(),
+            match_index_buffer: Vec::new(),
             history: SafetyHistory::initial(leader, MembershipConfig::with_voters(count).voters, ctx.now),
             configs: vec![(0, MembershipConfig::with_voters(count))],
-            changing: None,
+            pending_member_change: None,
             cluster_version: ClusterVersion::new(spec.from),
-            shown: ReportedStatus::default(),
-            cuts: Vec::new(),
-            alone: 0,
-            lost: false,
-            eager: every_message,
+            reported_status: ReportedStatus::default(),
+            partitioned_pairs: Vec::new(),
+            isolated_voters: 0,
+            all_data_lost: false,
+            simulates_every_tick: simulate_every_message,
             now: ctx.now,
         };
         for index in 0..count {
-            let phase = ctx.now + ctx.draw(Purpose::Phase, member_rng_name(index), 0).span_below(settings.tick);
+            let phase =
+                ctx.now + ctx.draw(Purpose::Phase, member_rng_stream_name(index), 0).span_below(settings.tick_interval);
             let mut member = Member::initial_follower(leader, phase, (spec.from, pre_vote), ctx.now);
             member.resample_election_timeout(index, &settings, ctx);
             etcd.members.push(member);
@@ -204,8 +205,8 @@ impl Etcd {
         }
         etcd.set_initial_leader(leader, ctx);
         etcd.refresh_connectivity(ctx);
-        etcd.shown.serving = etcd.serving_members();
-        etcd.shown.voters = count as u32;
+        etcd.reported_status.serving = etcd.serving_members();
+        etcd.reported_status.voters = count as u32;
         etcd.report_status_changes(ctx);
         (0..count).for_each(|member| etcd.schedule_tick(member, ctx));
         etcd
@@ -213,27 +214,28 @@ impl Etcd {
 
     /// Makes `leader` the established leader at the start of a run, with every follower up to date.
     fn set_initial_leader(&mut self, leader: usize, ctx: &mut Ctx<'_>) {
-        let rounds = u64::from(self.settings.election);
+        let rounds = u64::from(self.settings.election_ticks);
         let mut leading = LeaderState::new(ctx.now, 1, self.members.len());
-        leading.lead_in = ctx.draw(Purpose::Phase, member_rng_name(leader), u64::MAX).below(rounds) as u32;
+        leading.ticks_elapsed_at_election =
+            ctx.draw(Purpose::Phase, member_rng_stream_name(leader), u64::MAX).below(rounds) as u32;
         for stream in &mut leading.streams {
-            stream.flow = StreamState::Flowing;
-            stream.matched = 1;
-            stream.counted = 1;
-            stream.active = ctx.now + Span::nanos(1);
+            stream.state = ReplicationStreamState::Replicating;
+            stream.match_index = 1;
+            stream.eager_mode_match_index = 1;
+            stream.last_response_at = ctx.now + Span::nanos(1);
         }
-        leading.streams[leader].flow = StreamState::Gone;
+        leading.streams[leader].state = ReplicationStreamState::Disconnected;
         self.members[leader].role = member::RaftRole::Leader;
-        self.members[leader].elapsed = leading.lead_in;
-        self.members[leader].leading = Some(leading);
+        self.members[leader].election_elapsed_ticks = leading.ticks_elapsed_at_election;
+        self.members[leader].leader_state = Some(leading);
     }
 
     /// Handles one internal etcd event.
     pub fn step(&mut self, event: EtcdEvent, ctx: &mut Ctx<'_>) {
-        self.replay_isolated_timeouts(ctx);
+        self.replay_isolated_election_timeouts(ctx);
         match event {
             EtcdEvent::Campaign { member, alarm }
-                if self.alone == 0 && self.members[usize::from(member)].alarm != alarm =>
+                if self.isolated_voters == 0 && self.members[usize::from(member)].timer_generation != alarm =>
             {
                 return;
             }
@@ -245,10 +247,10 @@ impl Etcd {
                 self.on_vote_response(from.into(), to.into(), ask, term, granted, ctx)
             }
             EtcdEvent::Higher { to, term } => self.on_higher_term(to.into(), term, ctx),
-            EtcdEvent::Probed { from, to, term } => self.on_first_append(from.into(), to.into(), term, ctx),
-            EtcdEvent::Joined { from, to, term } => self.finish_catch_up(from.into(), to.into(), term, ctx),
+            EtcdEvent::Probed { from, to, term } => self.on_first_append_from_leader(from.into(), to.into(), term, ctx),
+            EtcdEvent::Joined { from, to, term } => self.finish_follower_catch_up(from.into(), to.into(), term, ctx),
             EtcdEvent::Committed { member, alarm } => {
-                let steady = self.is_status_stable();
+                let steady = self.is_status_unaffected_by_commits();
                 self.on_commit_timer(member.into(), alarm, ctx);
                 if steady {
                     return self.check_leader_append_only(ctx.now);
@@ -257,7 +259,7 @@ impl Etcd {
             EtcdEvent::Check { member, alarm } => self.on_quorum_check_timer(member.into(), alarm, ctx),
             EtcdEvent::Expired { request } => self.on_write_timeout(request, ctx),
             EtcdEvent::Advance { member, start } => self.fast_forward_election_timer(member.into(), start, ctx),
-            EtcdEvent::Drained { member, start } => self.finish_drain(member.into(), start, ctx),
+            EtcdEvent::Drained { member, start } => self.finish_client_drain(member.into(), start, ctx),
             EtcdEvent::HandOver { to, term } => self.on_leadership_transfer(to.into(), term, ctx),
             EtcdEvent::Leaving { member, start, polls } => self.poll_leader_transfer(member.into(), start, polls, ctx),
             EtcdEvent::Exit { member, start } => self.finish_shutdown(member.into(), start, ctx),
@@ -278,29 +280,29 @@ impl Etcd {
     /// reported as failed but is committed later, `EtcdNotice::StoredLate` follows. `request` may be reused only once
     /// neither notice can still arrive.
     pub fn propose(&mut self, member: MasterId, request: RequestId, ctx: &mut Ctx<'_>) {
-        self.replay_isolated_timeouts(ctx);
+        self.replay_isolated_election_timeouts(ctx);
         self.accept_write(member.0 as usize, request, ctx);
-        // A proposal changes the reported status only if `replay_isolated_timeouts` replayed the campaigns of isolated
+        // A proposal changes the reported status only if `replay_isolated_election_timeouts` replayed the campaigns of isolated
         // members.
-        if self.alone != 0 {
+        if self.isolated_voters != 0 {
             self.report_status_changes(ctx);
         }
     }
 
     /// Returns whether a commit cannot change the reported cluster status: every member is either serving or stopped,
     /// none is isolated, and no membership change is pending.
-    fn is_status_stable(&self) -> bool {
+    fn is_status_unaffected_by_commits(&self) -> bool {
         let serves = |(member, me): (usize, &Member)| match me.process {
-            ProcessState::Up => self.shown.serving & (1 << member) != 0,
-            ProcessState::Draining | ProcessState::Leaving => false,
+            ProcessState::Up => self.reported_status.serving & (1 << member) != 0,
+            ProcessState::Draining | ProcessState::Exiting => false,
             ProcessState::Down => true,
         };
-        self.changing.is_none() && self.alone == 0 && self.members.iter().enumerate().all(serves)
+        self.pending_member_change.is_none() && self.isolated_voters == 0 && self.members.iter().enumerate().all(serves)
     }
 
     /// Sends a signal to the member's process. A power loss is modelled as a link failure plus SIGKILL.
     pub fn signal(&mut self, member: MasterId, signal: Signal, ctx: &mut Ctx<'_>) {
-        self.replay_isolated_timeouts(ctx);
+        self.replay_isolated_election_timeouts(ctx);
         self.cancel_start_after_repair(member);
         match signal {
             Signal::Term => self.on_sigterm(member.0 as usize, ctx),
@@ -311,29 +313,31 @@ impl Etcd {
 
     /// Starts the member's process with its existing data. If the process is still running, it is killed first.
     pub fn start(&mut self, member: MasterId, version: crate::base::Version, ctx: &mut Ctx<'_>) {
-        self.replay_isolated_timeouts(ctx);
+        self.replay_isolated_election_timeouts(ctx);
         self.start_process(member.0 as usize, version, ctx);
         self.report_status_changes(ctx);
     }
 
     /// Sets whether the other members can reach this member's node, for example after a link or power failure.
     pub fn linked(&mut self, member: MasterId, linked: bool, ctx: &mut Ctx<'_>) {
-        self.replay_isolated_timeouts(ctx);
+        self.replay_isolated_election_timeouts(ctx);
         self.set_network_link(member.0 as usize, linked, ctx);
         self.report_status_changes(ctx);
     }
 
     /// Samples the fsync latency of a write on the member's disk, including any injected slow-disk fault.
     fn sample_fsync(&self, ctx: &Ctx<'_>, member: usize, write_kind: delays::DiskWriteKind, ordinal: u64) -> Span {
-        self.settings.fsync_delay(ctx, member, write_kind, ordinal).max(self.members[member].stall)
+        self.settings.fsync_delay(ctx, member, write_kind, ordinal).max(self.members[member].min_fsync_latency)
     }
 
     /// Sets whether an API server has watches open on this member. After SIGTERM, a member with no watches and no
     /// in-flight requests does not wait for clients.
     pub fn watched(&mut self, member: MasterId, watched: bool, ctx: &mut Ctx<'_>) {
-        let Some(me) = self.members.get_mut(member.0 as usize).filter(|me| me.watched != watched) else { return };
-        me.watched = watched;
-        self.replay_isolated_timeouts(ctx);
+        let Some(me) = self.members.get_mut(member.0 as usize).filter(|me| me.has_open_watches != watched) else {
+            return;
+        };
+        me.has_open_watches = watched;
+        self.replay_isolated_election_timeouts(ctx);
         self.report_status_changes(ctx);
     }
 
@@ -344,7 +348,7 @@ impl Etcd {
 
     /// Returns a predicate that tells whether a member can serve requests, as of this call.
     pub(crate) fn serving_predicate(&self) -> impl Fn(MasterId) -> bool + use<> {
-        let serving = self.shown.serving;
+        let serving = self.reported_status.serving;
         debug_assert_eq!(
             serving,
             self.serving_members(),
@@ -360,12 +364,12 @@ impl Etcd {
 
     /// Returns the leader that a quorum can reach, and its Raft term.
     pub fn leader(&self) -> Option<(MasterId, u64)> {
-        self.shown.leader.map(|(member, term)| (MasterId(u32::from(member)), u64::from(term)))
+        self.reported_status.leader.map(|(member, term)| (MasterId(u32::from(member)), u64::from(term)))
     }
 
     /// Returns each member's Raft term and the index of the last log entry that it has received by `now`.
     pub fn logs(&self, now: Time) -> impl Iterator<Item = (u64, u64)> + '_ {
-        self.members.iter().map(move |member| (member.hard.term.into(), member.log.received_index(now)))
+        self.members.iter().map(move |member| (member.hard_state.term.into(), member.log.received_index(now)))
     }
 
     /// Returns the quorum size of the configuration that this member knows. Stopped voters count too.
@@ -388,7 +392,7 @@ impl Etcd {
     /// Returns the number of voters that are accepting this leader's heartbeats, including the leader itself.
     fn following_voter_count(&self, leader: usize) -> usize {
         let config = self.config_known_to(leader);
-        let Some(leading) = &self.members[leader].leading else { return 0 };
+        let Some(leading) = &self.members[leader].leader_state else { return 0 };
         let followers = leading.streams.iter().enumerate();
         let hearing =
             followers.filter(|(member, stream)| config.is_voter(*member) && stream.delivers_heartbeats()).count();
@@ -411,8 +415,9 @@ impl Etcd {
 
     /// Returns whether the member is a leader that a quorum follows and that has committed an entry of its own term.
     fn is_serving_leader(&self, leader: usize) -> bool {
-        let Some(leading) = &self.members[leader].leading else { return false };
-        self.members[leader].commit >= leading.first && self.following_voter_count(leader) >= self.quorum_size(leader)
+        let Some(leading) = &self.members[leader].leader_state else { return false };
+        self.members[leader].commit_index >= leading.noop_entry_index
+            && self.following_voter_count(leader) >= self.quorum_size(leader)
     }
 
     /// Returns the member itself if it is the leader, or else the leader whose heartbeats it receives.
@@ -420,17 +425,19 @@ impl Etcd {
         if self.members[member].is_leader() {
             return Some(member);
         }
-        let lead = usize::from(self.members[member].lead?);
-        let hears =
-            self.members[lead].leading.as_ref().is_some_and(|leading| leading.streams[member].delivers_heartbeats());
-        (hears && self.members[lead].hard.term == self.members[member].hard.term).then_some(lead)
+        let lead = usize::from(self.members[member].leader?);
+        let hears = self.members[lead]
+            .leader_state
+            .as_ref()
+            .is_some_and(|leading| leading.streams[member].delivers_heartbeats());
+        (hears && self.members[lead].hard_state.term == self.members[member].hard_state.term).then_some(lead)
     }
 
     /// Returns the leader with the highest term among those that can reach a quorum, and that term.
     fn leader_with_quorum(&self) -> Option<(u8, Term)> {
         let leaders = (0..self.members.len())
             .filter(|m| self.members[*m].is_leader() && self.reachable_voter_count(*m) >= self.quorum_size(*m));
-        leaders.map(|m| (m as u8, self.members[m].hard.term)).max_by_key(|(_, term)| *term)
+        leaders.map(|m| (m as u8, self.members[m].hard_state.term)).max_by_key(|(_, term)| *term)
     }
 
     /// Reports changes of leader, quorum and serving members to the rest of the simulation. Also ends shutdown waits
@@ -440,11 +447,16 @@ impl Etcd {
         self.finish_idle_client_drains(ctx);
         self.check_leader_append_only(ctx.now);
         let group = self.latest_config();
-        let is_up = |(member, me): &(usize, &Member)| group.is_voter(*member) && me.is_running() && me.linked;
+        let is_up = |(member, me): &(usize, &Member)| group.is_voter(*member) && me.is_running() && me.network_up;
         let up = self.members.iter().enumerate().filter(is_up).count() as u32;
         let voters = group.voter_count() as u32;
-        let shown = ReportedStatus { serving: self.serving_members(), up, voters, leader: self.leader_with_quorum() };
-        let before = std::mem::replace(&mut self.shown, shown);
+        let shown = ReportedStatus {
+            serving: self.serving_members(),
+            voters_up: up,
+            voters,
+            leader: self.leader_with_quorum(),
+        };
+        let before = std::mem::replace(&mut self.reported_status, shown);
         if before == shown {
             return;
         }
@@ -456,7 +468,7 @@ impl Etcd {
                 ctx.note(Fact::MemberLeads { member: MasterId(member.into()), term: term.into() });
             }
         }
-        if (before.up, before.voters) != (up, voters) {
+        if (before.voters_up, before.voters) != (up, voters) {
             ctx.note(Fact::QuorumIs { up, voters });
         }
         for member in 0..self.members.len() as u32 {

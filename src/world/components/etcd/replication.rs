@@ -6,10 +6,10 @@
 use std::cmp::Reverse;
 
 use super::delays::{
-    CATCH_UP_PER_ENTRY, DiskWriteKind, MessageKind, SNAPSHOT_CATCH_UP_ENTRIES, SNAPSHOT_TRANSFER_TIME,
+    CATCH_UP_TIME_PER_LOG_ENTRY, DiskWriteKind, RaftMessageKind, SNAPSHOT_CATCH_UP_ENTRIES, SNAPSHOT_TRANSFER_TIME,
 };
-use super::leader_state::{Ack, StreamState};
-use super::log::{Index, Term};
+use super::leader_state::{AppendAck, ReplicationStreamState};
+use super::log::{LogIndex, Term};
 use super::member::RaftRole;
 use super::membership::MembershipConfig;
 use super::{Etcd, EtcdEvent};
@@ -19,30 +19,39 @@ use crate::world::messages::effects::Ctx;
 impl Etcd {
     /// Handles the leader's first message to member `to`, which either becomes its follower and starts catching up, or
     /// replies with a newer term.
-    pub(super) fn on_first_append(&mut self, from: usize, to: usize, term: Term, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_first_append_from_leader(&mut self, from: usize, to: usize, term: Term, ctx: &mut Ctx<'_>) {
         let leader = &self.members[from];
-        let probing = leader.leading.as_ref().is_some_and(|leading| leading.streams[to].flow == StreamState::Probing);
-        if leader.hard.term != term || !probing || !self.are_connected(from, to) {
+        let probing = leader
+            .leader_state
+            .as_ref()
+            .is_some_and(|leading| leading.streams[to].state == ReplicationStreamState::Probing);
+        if leader.hard_state.term != term || !probing || !self.are_connected(from, to) {
             return;
         }
-        let mine = self.members[to].hard.term;
+        let mine = self.members[to].hard_state.term;
         if mine > term {
-            let delay = self.settings.network_delay(ctx, to, from, MessageKind::Higher, u64::from(mine));
+            let delay =
+                self.settings.network_delay(ctx, to, from, RaftMessageKind::HigherTermResponse, u64::from(mine));
             return self.schedule_after(delay, EtcdEvent::Higher { to: from as u8, term: mine }, ctx);
         }
         let me = &mut self.members[to];
-        if term > mine || me.role != RaftRole::Follower || me.lead != Some(from as u8) {
+        if term > mine || me.role != RaftRole::Follower || me.leader != Some(from as u8) {
             self.become_follower(to, term, Some(from), ctx);
         } else {
             me.reset_election_timer(ctx.now);
         }
-        let answer =
-            self.settings.network_delay(ctx, to, from, MessageKind::BeatAck, (u64::from(term) << 32) + u64::from(mine));
+        let answer = self.settings.network_delay(
+            ctx,
+            to,
+            from,
+            RaftMessageKind::HeartbeatAck,
+            (u64::from(term) << 32) + u64::from(mine),
+        );
         let wait = self.catch_up_time(from, to, ctx);
-        if let Some(leading) = &mut self.members[from].leading {
-            leading.streams[to].flow = StreamState::Joining;
-            leading.streams[to].accepted = ctx.now;
-            leading.streams[to].active = ctx.now + answer;
+        if let Some(leading) = &mut self.members[from].leader_state {
+            leading.streams[to].state = ReplicationStreamState::CatchingUp;
+            leading.streams[to].accepted_at = ctx.now;
+            leading.streams[to].last_response_at = ctx.now + answer;
         }
         self.reschedule_election_timer(to, ctx);
         self.schedule_after(wait, EtcdEvent::Joined { from: from as u8, to: to as u8, term }, ctx);
@@ -53,27 +62,33 @@ impl Etcd {
     /// otherwise one round trip to find where the logs diverge, plus the transfer of the missing entries or a snapshot.
     fn catch_up_time(&self, leader: usize, follower: usize, ctx: &Ctx<'_>) -> Span {
         let (mine, theirs) = (&self.members[leader], &self.members[follower]);
-        let first = mine.leading.as_ref().map_or(0, |leading| leading.first);
+        let first = mine.leader_state.as_ref().map_or(0, |leading| leading.noop_entry_index);
         let same = mine.log.common_prefix_end(&theirs.log);
         let behind = mine.log.last_index().saturating_sub(same);
         if same + 1 >= first && behind <= 1 {
             return Span::ZERO;
         }
         let key = mine.log.last_index();
-        let search = self.settings.network_delay(ctx, follower, leader, MessageKind::Ack, key)
-            + self.settings.network_delay(ctx, leader, follower, MessageKind::Append, key);
-        let transfer =
-            if behind > SNAPSHOT_CATCH_UP_ENTRIES { SNAPSHOT_TRANSFER_TIME } else { CATCH_UP_PER_ENTRY * behind };
+        let search = self.settings.network_delay(ctx, follower, leader, RaftMessageKind::AppendAck, key)
+            + self.settings.network_delay(ctx, leader, follower, RaftMessageKind::Append, key);
+        let transfer = if behind > SNAPSHOT_CATCH_UP_ENTRIES {
+            SNAPSHOT_TRANSFER_TIME
+        } else {
+            CATCH_UP_TIME_PER_LOG_ENTRY * behind
+        };
         search + transfer
     }
 
     /// Completes a follower's catch-up. From now on, the leader sends it each new entry immediately.
-    pub(super) fn finish_catch_up(&mut self, from: usize, to: usize, term: Term, ctx: &mut Ctx<'_>) {
+    pub(super) fn finish_follower_catch_up(&mut self, from: usize, to: usize, term: Term, ctx: &mut Ctx<'_>) {
         let follower = &self.members[to];
-        let follows = follower.hard.term == term && follower.lead == Some(from as u8) && self.are_connected(from, to);
-        let joining =
-            self.members[from].leading.as_ref().is_some_and(|leading| leading.streams[to].flow == StreamState::Joining);
-        if !follows || !joining || self.members[from].hard.term != term {
+        let follows =
+            follower.hard_state.term == term && follower.leader == Some(from as u8) && self.are_connected(from, to);
+        let joining = self.members[from]
+            .leader_state
+            .as_ref()
+            .is_some_and(|leading| leading.streams[to].state == ReplicationStreamState::CatchingUp);
+        if !follows || !joining || self.members[from].hard_state.term != term {
             return;
         }
         let source = self.members[from].log.clone();
@@ -81,23 +96,23 @@ impl Etcd {
         let fsync = self.sample_fsync(ctx, to, DiskWriteKind::CatchUp, upto);
         let me = &mut self.members[to];
         // The follower must also persist its new term before it acknowledges.
-        let saved = me.disk.last().map_or(ctx.now, |(_, durable)| *durable).max(ctx.now);
+        let saved = me.hard_state_writes.last().map_or(ctx.now, |(_, durable)| *durable).max(ctx.now);
         let written = (ctx.now + fsync).max(me.log.last_durable_at()).max(saved);
         me.log.copy_from(&source, upto, ctx.now, written);
         me.reset_election_timer(ctx.now);
         let durable = me.log.durable_at(upto).max(saved);
-        let commit = self.members[from].commit.min(upto);
+        let commit = self.members[from].commit_index.min(upto);
         self.advance_commit_index(to, commit, ctx);
-        let at = durable + self.settings.network_delay(ctx, to, from, MessageKind::Ack, upto);
-        if let Some(leading) = &mut self.members[from].leading {
+        let at = durable + self.settings.network_delay(ctx, to, from, RaftMessageKind::AppendAck, upto);
+        if let Some(leading) = &mut self.members[from].leader_state {
             let stream = &mut leading.streams[to];
-            stream.flow = StreamState::Flowing;
-            stream.matched = 0;
-            stream.counted = 0;
-            stream.acks = vec![Ack { index: upto, durable, at }];
-            stream.tail = ctx.now;
+            stream.state = ReplicationStreamState::Replicating;
+            stream.match_index = 0;
+            stream.eager_mode_match_index = 0;
+            stream.acks = vec![AppendAck { index: upto, durable_at: durable, arrives_at: at }];
+            stream.last_entry_arrives_at = ctx.now;
         }
-        self.schedule_ack_if_simulated(from, to, term, upto, at, ctx);
+        self.schedule_ack_in_eager_mode(from, to, term, upto, at, ctx);
         for (index, sent) in source.entries_in_transit(upto) {
             self.send_entry(from, to, index, sent, ctx);
         }
@@ -106,77 +121,79 @@ impl Etcd {
 
     /// Returns the three delays of replicating entry `index` to member `follower`: delivery, fsync and acknowledgement.
     #[inline]
-    fn send_fsync_ack_delays(&mut self, leader: usize, follower: usize, index: Index, ctx: &Ctx<'_>) -> [Span; 3] {
+    fn replication_delays_to(&mut self, leader: usize, follower: usize, index: LogIndex, ctx: &Ctx<'_>) -> [Span; 3] {
         let me = &mut self.members[follower];
-        let [there, fsync, back] = self.settings.replication_delays(ctx, leader, follower, index, &mut me.ahead);
-        [there, fsync.max(me.stall), back]
+        let [there, fsync, back] = self.settings.replication_delays(ctx, leader, follower, index, &mut me.delay_cache);
+        [there, fsync.max(me.min_fsync_latency), back]
     }
 
     /// Sends one log entry to a follower that has been sent all earlier entries.
-    fn send_entry(&mut self, leader: usize, follower: usize, index: Index, sent_at: Time, ctx: &mut Ctx<'_>) {
-        let term = self.members[leader].hard.term;
-        let [there, fsync, back] = self.send_fsync_ack_delays(leader, follower, index, ctx);
-        let Some(leading) = &mut self.members[leader].leading else { return };
+    fn send_entry(&mut self, leader: usize, follower: usize, index: LogIndex, sent_at: Time, ctx: &mut Ctx<'_>) {
+        let term = self.members[leader].hard_state.term;
+        let [there, fsync, back] = self.replication_delays_to(leader, follower, index, ctx);
+        let Some(leading) = &mut self.members[leader].leader_state else { return };
         let stream = &mut leading.streams[follower];
-        let before = stream.acks.last().map_or(Time::ZERO, |ack| ack.at);
-        let arrives = (sent_at + there).max(stream.tail);
-        stream.tail = arrives;
+        let before = stream.acks.last().map_or(Time::ZERO, |ack| ack.arrives_at);
+        let arrives = (sent_at + there).max(stream.last_entry_arrives_at);
+        stream.last_entry_arrives_at = arrives;
         let log = &mut self.members[follower].log;
         let durable = (arrives + fsync).max(log.last_durable_at());
         log.append(term, arrives, durable);
         log.prune_write_times(ctx.now);
         let at = (durable + back).max(before);
-        if let Some(leading) = &mut self.members[leader].leading {
+        if let Some(leading) = &mut self.members[leader].leader_state {
             leading.streams[follower].prune_acks(ctx.now);
-            leading.streams[follower].acks.push(Ack { index, durable, at });
+            leading.streams[follower].acks.push(AppendAck { index, durable_at: durable, arrives_at: at });
         }
-        if self.eager {
+        if self.simulates_every_tick {
             let (from, follower) = (leader as u8, follower as u8);
             self.schedule_at(arrives, EtcdEvent::Appended { from, to: follower, term, index }, ctx);
         }
-        self.schedule_ack_if_simulated(leader, follower, term, index, at, ctx);
+        self.schedule_ack_in_eager_mode(leader, follower, term, index, at, ctx);
     }
 
-    fn schedule_ack_if_simulated(
+    fn schedule_ack_in_eager_mode(
         &self,
         leader: usize,
         from: usize,
         term: Term,
-        index: Index,
+        index: LogIndex,
         at: Time,
         ctx: &mut Ctx<'_>,
     ) {
-        if self.eager {
+        if self.simulates_every_tick {
             self.schedule_at(at, EtcdEvent::Acked { from: from as u8, to: leader as u8, term, index }, ctx);
         }
     }
 
     /// Schedules the leader's own acknowledgement of an entry for when the entry is on its disk. Only in eager mode, in
     /// which tests simulate every message as an event.
-    pub(super) fn schedule_leader_self_ack(&self, leader: usize, index: Index, durable_at: Time, ctx: &mut Ctx<'_>) {
-        self.schedule_ack_if_simulated(leader, leader, self.members[leader].hard.term, index, durable_at, ctx);
+    pub(super) fn schedule_leader_self_ack(&self, leader: usize, index: LogIndex, durable_at: Time, ctx: &mut Ctx<'_>) {
+        self.schedule_ack_in_eager_mode(leader, leader, self.members[leader].hard_state.term, index, durable_at, ctx);
     }
 
     /// Appends a proposal from member `proposer` to the leader's log and sends it to every caught-up follower. Returns
     /// the entry's index and term.
-    pub(super) fn append_proposal(&mut self, leader: usize, proposer: usize, ctx: &mut Ctx<'_>) -> (Index, Term) {
+    pub(super) fn append_proposal(&mut self, leader: usize, proposer: usize, ctx: &mut Ctx<'_>) -> (LogIndex, Term) {
         let index = self.members[leader].log.last_index() + 1;
-        let forward = self.settings.network_delay(ctx, proposer, leader, MessageKind::Forward, index);
-        let [_, fsync, _] = self.send_fsync_ack_delays(leader, leader, index, ctx);
+        let forward = self.settings.network_delay(ctx, proposer, leader, RaftMessageKind::ForwardedProposal, index);
+        let [_, fsync, _] = self.replication_delays_to(leader, leader, index, ctx);
         let me = &mut self.members[leader];
-        let term = me.hard.term;
+        let term = me.hard_state.term;
         let mut arrives = ctx.now + forward;
-        if let Some(leading) = &mut me.leading {
-            arrives = arrives.max(leading.gate);
-            leading.gate = arrives;
+        if let Some(leading) = &mut me.leader_state {
+            arrives = arrives.max(leading.last_proposal_arrives_at);
+            leading.last_proposal_arrives_at = arrives;
         }
         me.log.prune_write_times(ctx.now);
         let durable = (arrives + fsync).max(me.log.last_durable_at());
         me.log.append(term, arrives, durable);
         self.schedule_leader_self_ack(leader, index, durable, ctx);
         for to in 0..self.members.len() {
-            let flows = |leading: &super::leader_state::LeaderState| leading.streams[to].flow == StreamState::Flowing;
-            if self.members[leader].leading.as_ref().is_some_and(flows) {
+            let flows = |leading: &super::leader_state::LeaderState| {
+                leading.streams[to].state == ReplicationStreamState::Replicating
+            };
+            if self.members[leader].leader_state.as_ref().is_some_and(flows) {
                 self.send_entry(leader, to, index, arrives, ctx);
             }
         }
@@ -186,20 +203,20 @@ impl Etcd {
 
     /// Returns when the leader will commit entry `index` if nothing changes. An entry from an older term is
     /// committed only together with one of the leader's own (Raft, section 5.4.2).
-    pub(super) fn commit_time(&self, leader: usize, index: Index) -> Time {
-        let Some(leading) = &self.members[leader].leading else { return Time::NEVER };
-        let index = index.max(leading.first);
+    pub(super) fn commit_time(&self, leader: usize, index: LogIndex) -> Time {
+        let Some(leading) = &self.members[leader].leader_state else { return Time::NEVER };
+        let index = index.max(leading.noop_entry_index);
         let config = self.config_known_to(leader);
         let held_from = |member: usize| match member == leader {
             true => self.members[leader].log.durable_at(index),
             false => leading.streams[member].ack_arrival(index),
         };
-        config.lowest_bound_for_quorum(held_from).unwrap_or(Time::NEVER).max(self.leader_disk_ready_at(leader, index))
+        config.quorum_threshold_value(held_from).unwrap_or(Time::NEVER).max(self.leader_disk_ready_at(leader, index))
     }
 
     /// Returns whether the leader will commit entry `index` by `deadline` if nothing changes.
-    pub(super) fn commits_by(&self, leader: usize, index: Index, deadline: Time) -> bool {
-        let armed = self.members[leader].leading.as_ref().and_then(|leading| leading.next_commit);
+    pub(super) fn commits_by(&self, leader: usize, index: LogIndex, deadline: Time) -> bool {
+        let armed = self.members[leader].leader_state.as_ref().and_then(|leading| leading.next_commit);
         let at = armed.filter(|(next, _)| *next == index).map_or_else(|| self.commit_time(leader, index), |(_, at)| at);
         at <= deadline
     }
@@ -208,26 +225,26 @@ impl Etcd {
     /// blocked on its disk processes no commits (etcd `server/etcdserver/raft.go`, `start`: `Save` runs between two
     /// `Ready` batches). Returns zero without a slow-disk fault, because the quorum's acknowledgements then arrive
     /// later anyway.
-    fn leader_disk_ready_at(&self, leader: usize, index: Index) -> Time {
+    fn leader_disk_ready_at(&self, leader: usize, index: LogIndex) -> Time {
         let me = &self.members[leader];
-        if me.stall == Span::ZERO { Time::ZERO } else { me.log.durable_at(index) }
+        if me.min_fsync_latency == Span::ZERO { Time::ZERO } else { me.log.durable_at(index) }
     }
 
     /// Schedules the event for the leader's next commit, unless one is already scheduled.
     pub(super) fn schedule_commit(&mut self, leader: usize, ctx: &mut Ctx<'_>) {
         let me = &self.members[leader];
-        let Some(leading) = &me.leading else { return };
-        if self.eager || leading.next_commit.is_some() || me.commit >= me.log.last_index() {
+        let Some(leading) = &me.leader_state else { return };
+        if self.simulates_every_tick || leading.next_commit.is_some() || me.commit_index >= me.log.last_index() {
             return;
         }
-        let index = me.commit + 1;
+        let index = me.commit_index + 1;
         let at = self.commit_time(leader, index);
         if at == Time::NEVER {
             return;
         }
-        let event = EtcdEvent::Committed { member: leader as u8, alarm: leading.alarm };
+        let event = EtcdEvent::Committed { member: leader as u8, alarm: leading.timer_generation };
         self.schedule_at(at, event, ctx);
-        if let Some(leading) = &mut self.members[leader].leading {
+        if let Some(leading) = &mut self.members[leader].leader_state {
             leading.next_commit = Some((index, at));
         }
     }
@@ -235,40 +252,47 @@ impl Etcd {
     /// Handles the leader's commit timer: commits the entries that a quorum has acknowledged and schedules the next
     /// commit.
     pub(super) fn on_commit_timer(&mut self, leader: usize, timer_generation: u32, ctx: &mut Ctx<'_>) {
-        let Some(leading) = &mut self.members[leader].leading else { return };
-        if leading.alarm != timer_generation {
+        let Some(leading) = &mut self.members[leader].leader_state else { return };
+        if leading.timer_generation != timer_generation {
             return;
         }
         leading.next_commit = None;
-        let mut matched = std::mem::take(&mut self.matched);
+        let mut matched = std::mem::take(&mut self.match_index_buffer);
         matched.resize(leading.streams.len(), 0);
         for (matched, stream) in matched.iter_mut().zip(&leading.streams) {
             *matched = stream.match_index_at(ctx.now);
         }
         matched[leader] = self.members[leader].log.durable_index(ctx.now);
         self.commit_quorum_matched_entries(leader, &matched, ctx);
-        self.matched = matched;
+        self.match_index_buffer = matched;
         self.schedule_commit(leader, ctx);
     }
 
     /// Commits the entries that a quorum has acknowledged. `match_indices` holds each member's highest acknowledged
     /// index.
-    pub(super) fn commit_quorum_matched_entries(&mut self, leader: usize, match_indices: &[Index], ctx: &mut Ctx<'_>) {
+    pub(super) fn commit_quorum_matched_entries(
+        &mut self,
+        leader: usize,
+        match_indices: &[LogIndex],
+        ctx: &mut Ctx<'_>,
+    ) {
         let config = self.config_known_to(leader);
         let me = &self.members[leader];
-        let noted = if me.stall == Span::ZERO { Index::MAX } else { me.log.durable_index(ctx.now) };
+        let noted = if me.min_fsync_latency == Span::ZERO { LogIndex::MAX } else { me.log.durable_index(ctx.now) };
         let upto = quorum_match_index(config, match_indices).min(noted);
-        let Some(leading) = &me.leading else { return };
-        if upto <= me.commit || upto < leading.first {
+        let Some(leading) = &me.leader_state else { return };
+        if upto <= me.commit_index || upto < leading.noop_entry_index {
             return;
         }
-        self.history.electorate = config.voters;
-        self.history.record_commit(leader, &me.log, upto, me.hard.term, ctx.now);
+        self.history.voters_at_last_commit = config.voters;
+        self.history.record_commit(leader, &me.log, upto, me.hard_state.term, ctx.now);
         let change = self.apply_committed_member_change(leader, upto);
         self.advance_commit_index(leader, upto, ctx);
         for to in 0..self.members.len() {
-            let flows = |leading: &super::leader_state::LeaderState| leading.streams[to].flow == StreamState::Flowing;
-            if self.members[leader].leading.as_ref().is_some_and(flows) {
+            let flows = |leading: &super::leader_state::LeaderState| {
+                leading.streams[to].state == ReplicationStreamState::Replicating
+            };
+            if self.members[leader].leader_state.as_ref().is_some_and(flows) {
                 self.advance_commit_index(to, upto, ctx);
             }
         }
@@ -281,16 +305,16 @@ impl Etcd {
         }
     }
 
-    fn advance_commit_index(&mut self, member: usize, upto: Index, ctx: &Ctx<'_>) {
+    fn advance_commit_index(&mut self, member: usize, upto: LogIndex, ctx: &Ctx<'_>) {
         let me = &mut self.members[member];
-        me.told = me.told.max(upto);
-        me.commit = me.commit_index(ctx.now);
+        me.leader_commit_index = me.leader_commit_index.max(upto);
+        me.commit_index = me.commit_index(ctx.now);
     }
 }
 
 /// Returns the highest log index that a quorum of voters has acknowledged. A newly added member that is missing from
 /// `match_indices` counts as 0.
-fn quorum_match_index(config: MembershipConfig, match_indices: &[Index]) -> Index {
-    let held = config.lowest_bound_for_quorum(|member| Reverse(match_indices.get(member).copied().unwrap_or(0)));
+fn quorum_match_index(config: MembershipConfig, match_indices: &[LogIndex]) -> LogIndex {
+    let held = config.quorum_threshold_value(|member| Reverse(match_indices.get(member).copied().unwrap_or(0)));
     held.map_or(0, |Reverse(index)| index)
 }

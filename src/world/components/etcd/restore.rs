@@ -14,41 +14,56 @@ use crate::world::messages::effects::Ctx;
 impl Etcd {
     /// Stops all members and marks their data as lost. No member can start until `restore` is called.
     pub fn lose(&mut self, ctx: &mut Ctx<'_>) {
-        self.replay_isolated_timeouts(ctx);
+        self.replay_isolated_election_timeouts(ctx);
         (0..self.members.len()).for_each(|member| self.kill(member, ctx));
-        self.lost = true;
+        self.all_data_lost = true;
         self.report_status_changes(ctx);
     }
 
     /// Stops all members and replaces their data with a snapshot, forming a new cluster. Does not start any member.
     pub fn restore(&mut self, ctx: &mut Ctx<'_>) {
-        self.replay_isolated_timeouts(ctx);
+        self.replay_isolated_election_timeouts(ctx);
         (0..self.members.len()).for_each(|member| self.kill(member, ctx));
         let MembershipConfig { voters, learners } = self.latest_config();
         let config = MembershipConfig { voters: voters | learners, learners: 0 };
-        let term = self.members.iter().map(|member| member.hard.term).max().unwrap_or(1);
+        let term = self.members.iter().map(|member| member.hard_state.term).max().unwrap_or(1);
         let hard = HardState { term, vote: None };
         for (index, member) in self.members.iter_mut().enumerate() {
             let old = std::mem::replace(member, Member::not_yet_joined(ctx.now));
             let mut log = RaftLog::default();
             log.append(term, ctx.now, ctx.now);
             let removed = !config.contains(index);
-            let (alarm, starts) = (old.alarm + 1, old.starts);
+            let (alarm, starts) = (old.timer_generation + 1, old.start_count);
             let same = Member {
-                linked: old.linked,
-                watched: old.watched,
+                network_up: old.network_up,
+                has_open_watches: old.has_open_watches,
                 version: old.version,
                 ..Member::not_yet_joined(ctx.now)
             };
-            let fresh = Member { published: true, disk: vec![(hard, ctx.now)], log, commit: 1, told: 1, hard, ..same };
-            *member = Member { removed, alarm, starts, since: ctx.now, phase: old.phase, ..fresh };
+            let fresh = Member {
+                has_ever_started: true,
+                hard_state_writes: vec![(hard, ctx.now)],
+                log,
+                commit_index: 1,
+                leader_commit_index: 1,
+                hard_state: hard,
+                ..same
+            };
+            *member = Member {
+                removed,
+                timer_generation: alarm,
+                start_count: starts,
+                reachable_since: ctx.now,
+                first_tick_at: old.first_tick_at,
+                ..fresh
+            };
         }
         let oldest = self.members.iter().filter(|member| !member.removed).map(|member| member.version).min();
         self.cluster_version = ClusterVersion::new(oldest.unwrap_or_default());
         self.configs = vec![(0, config)];
         self.history = SafetyHistory::after_restore(term, config.voters, ctx.now);
-        (self.changing, self.alone, self.lost) = (None, 0, false);
-        self.waiting.clear();
+        (self.pending_member_change, self.isolated_voters, self.all_data_lost) = (None, 0, false);
+        self.pending_writes.clear();
         self.report_status_changes(ctx);
     }
 }

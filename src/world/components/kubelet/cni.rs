@@ -5,7 +5,7 @@
 //! network, but sandbox creation fails and the pod worker retries (`pkg/kubelet/pod_workers.go`, backOffPeriod).
 
 use super::Kubelets;
-use super::worker::WorkerStage;
+use super::worker::PodWorkerStage;
 use crate::base::Span;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::effects::Ctx;
@@ -18,28 +18,29 @@ impl Kubelets {
     /// Whether the CNI plugin can set up a sandbox on this node: its pod is running, or it is not simulated as a pod.
     pub(super) fn is_cni_available(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
         let is_plugin = |pod: PodId| ctx.spec.apps[ctx.store.pods().app(pod)].is_cni;
-        let alive = |pod: PodId| self.workers.get(pod).is_some_and(|worker| worker.alive);
-        !self.cni || self.nodes[node].pods.iter().any(|pod| alive(*pod) && is_plugin(*pod))
+        let alive = |pod: PodId| self.workers.get(pod).is_some_and(|worker| worker.process_running);
+        !self.has_cni_pods || self.nodes[node].pods.iter().any(|pod| alive(*pod) && is_plugin(*pod))
     }
 
     /// If the container that just started is the CNI plugin, lets the node become Ready and retries failed sandbox
     /// creations.
     pub(super) fn on_cni_started(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        if !self.cni || !ctx.spec.apps[ctx.store.pods().app(pod)].is_cni {
+        if !self.has_cni_pods || !ctx.spec.apps[ctx.store.pods().app(pod)].is_cni {
             return;
         }
         let Some(node) = self.workers.get(pod).map(|worker| worker.node) else { return };
         let kubelet = &mut self.nodes[node];
-        kubelet.configured = true;
-        if kubelet.settled && !kubelet.joined && kubelet.registered && kubelet.is_initialized() {
+        kubelet.cni_configured = true;
+        if kubelet.runtime_ready && !kubelet.startup_complete && kubelet.registered && kubelet.is_initialized() {
             return self.on_runtime_ready(node, ctx);
         }
         for pod in self.nodes[node].pods.clone() {
-            let refused =
-                |worker: &super::worker::PodWorker| worker.stage == WorkerStage::Waiting && worker.mark > worker.added;
+            let refused = |worker: &super::worker::PodWorker| {
+                worker.stage == PodWorkerStage::Waiting && worker.stage_timestamp > worker.added_at
+            };
             if let Some(worker) = self.workers.get(pod).filter(refused) {
-                let at = ctx.now.next_tick(worker.mark, SANDBOX_RETRY_INTERVAL);
-                self.enter_stage_until(pod, WorkerStage::Waiting, at, ctx);
+                let at = ctx.now.next_tick(worker.stage_timestamp, SANDBOX_RETRY_INTERVAL);
+                self.enter_stage_until(pod, PodWorkerStage::Waiting, at, ctx);
             }
         }
     }

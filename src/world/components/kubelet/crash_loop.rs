@@ -11,19 +11,19 @@ impl Kubelets {
     /// Makes the targeted containers that start from now on crash once they have run for `after`.
     pub fn doom(&mut self, whom: Doomed, after: Span) {
         self.spare(whom);
-        self.doomed.push((whom, after));
+        self.crash_faults.push((whom, after));
     }
 
     /// Stops injecting crashes into the targeted containers.
     pub fn spare(&mut self, whom: Doomed) {
-        self.doomed.retain(|(doomed, _)| *doomed != whom);
+        self.crash_faults.retain(|(doomed, _)| *doomed != whom);
     }
 
     /// Returns how long the pod's container runs before an injected crash, or `None` if no crash fault targets it.
     fn time_until_crash(&self, pod: PodId, ctx: &Ctx<'_>) -> Option<Span> {
         let app = ctx.store.pods().app(pod);
         let of = |(whom, _): &&(Doomed, Span)| *whom == Doomed::Pod(pod) || *whom == Doomed::App(app);
-        self.doomed.iter().filter(of).map(|(_, after)| *after).min()
+        self.crash_faults.iter().filter(of).map(|(_, after)| *after).min()
     }
 
     /// Schedules the crash of a container that has just started, if a crash fault targets it.
@@ -36,7 +36,7 @@ impl Kubelets {
 
     /// Crashes the container as scheduled, unless it has since stopped or restarted, or the fault was cleared.
     pub(super) fn on_crash_timer(&self, pod: PodId, restarts: u16, ctx: &mut Ctx<'_>) {
-        let is_it = |worker: super::PodWorker| worker.alive && worker.restarts == restarts;
+        let is_it = |worker: super::PodWorker| worker.process_running && worker.restarts == restarts;
         if self.workers.get(pod).is_some_and(is_it) && self.time_until_crash(pod, ctx).is_some() {
             ctx.notify(Notice::Kubelet(KubeletNotice::Sigkill(pod)));
             ctx.notify(Notice::ContainerExited(pod));

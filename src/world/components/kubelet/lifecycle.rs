@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use super::worker::{PodWorker, WorkerStage};
+use super::worker::{PodWorker, PodWorkerStage};
 use super::{KubeletEvent, KubeletNotice, Kubelets};
 use crate::base::{IdSet, Name, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
@@ -17,7 +17,7 @@ use crate::world::spec::MachineSpec;
 pub(super) const PLEG_RELIST_PERIOD: Span = Span::secs(1);
 /// Period of the status manager's batch sync. The node status is computed at the same interval.
 /// Source: `pkg/kubelet/status/status_manager.go` syncPeriod; nodeStatusUpdateFrequency of the kubelet's configuration.
-pub(super) const STATUS_SYNC_PERIOD: Span = Span::secs(10);
+pub(super) const STATUS_MANAGER_SYNC_PERIOD: Span = Span::secs(10);
 /// Period of garbage collection for dead containers and sandboxes.
 /// Source: `pkg/kubelet/kubelet.go` ContainerGCPeriod.
 pub(super) const CONTAINER_GC_PERIOD: Span = Span::secs(60);
@@ -27,13 +27,13 @@ pub(super) const REGISTER_BACKOFF: (Span, Span) = (Span::millis(100), Span::secs
 
 /// State of the kubelet process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum ProcessState {
+enum KubeletProcessState {
     /// Not running: the process was stopped or failed to start, or the node is off or shutting down.
     Down,
     /// Launched but still initializing.
     Starting,
     /// Active, but has not yet listed its pods from the API server.
-    Acting,
+    AwaitingPodList,
     /// Active, and has listed its pods from the API server.
     Synced,
 }
@@ -49,7 +49,6 @@ pub enum KubeletFlaw {
     NeverReady,
 }
 
-/// The state of one node's kubelet.
 #[derive(Clone, Debug)]
 pub(super) struct Kubelet {
     /// Stable name of the node's instance, which seeds its random samples.
@@ -61,52 +60,52 @@ pub(super) struct Kubelet {
     /// Incremented whenever the kubelet process starts or ends, so that events of an earlier process are ignored.
     pub(super) incarnation: u32,
     /// Incremented whenever Lease renewals start or stop, so that stale `Renews` events are ignored.
-    pub(super) renewals: u32,
-    process: ProcessState,
+    pub(super) renewal_generation: u32,
+    process: KubeletProcessState,
     /// When the kubelet process became active, or `None` if it was already running when the run began.
-    since: Option<Time>,
+    active_since: Option<Time>,
     /// Whether the kubelet's API writes currently succeed. Assumed true until notified otherwise, which is safe because
     /// failed writes are retried.
-    pub(super) served: bool,
+    pub(super) has_api_access: bool,
     pub(super) registered: bool,
     /// Backoff before the next attempt to register the Node.
-    pub(super) register_wait: Span,
+    pub(super) register_backoff: Span,
     /// Whether an attempt to register the Node is scheduled or in flight.
     pub(super) registering: bool,
-    pub(super) joined: bool,
+    pub(super) startup_complete: bool,
     /// Whether the node's container runtime is ready.
-    pub(super) settled: bool,
+    pub(super) runtime_ready: bool,
     /// Whether the CNI configuration is on disk. If the plugin runs as a pod, this is set when that pod first starts.
-    pub(super) configured: bool,
+    pub(super) cni_configured: bool,
     /// Whether the pod network is set up. Set when the node first becomes Ready, and cleared when its disk is wiped.
-    pub(super) network: bool,
+    pub(super) pod_network_ready: bool,
     /// Phase offset of the periodic PLEG relist.
-    relist: Time,
+    relist_phase: Time,
     /// Phase offset of the status manager's periodic sync.
-    batch: Time,
+    status_sync_phase: Time,
     /// Phase offset of the periodic garbage collection of dead containers and sandboxes.
-    collection: Time,
+    container_gc_phase: Time,
     /// Whether a `StatusTick` event is already scheduled.
-    pub(super) tick_due: bool,
+    pub(super) status_sync_scheduled: bool,
     /// Pods that have a pod worker, in the order in which the kubelet first observed them.
     pub(super) pods: Vec<PodId>,
     /// Queue of pods waiting for an image pull. The pull for the first pod is in progress.
-    pub(super) pulls: VecDeque<PodId>,
-    images: IdSet<AppId>,
+    pub(super) image_pull_queue: VecDeque<PodId>,
+    cached_images: IdSet<AppId>,
     /// When the node's disk was last wiped.
-    pub(super) wiped: Option<Time>,
+    pub(super) disk_wiped_at: Option<Time>,
     /// Whether graceful node shutdown has begun. The kubelet then starts no new pods.
-    pub(super) leaving: bool,
+    pub(super) shutting_down: bool,
     /// When an upgrade last changed how this kubelet computes container hashes. Containers started earlier are
     /// restarted.
-    hashes_since: Time,
+    container_hash_changed_at: Time,
     /// Whether the kubelet must still restart the static pods because its container hash algorithm changed.
-    rehashes: bool,
+    must_restart_static_pods: bool,
     /// The container runtime is busy until this time.
-    pub(super) works_until: Time,
-    pub(super) flaw: Option<KubeletFlaw>,
+    pub(super) runtime_busy_until: Time,
+    pub(super) injected_fault: Option<KubeletFlaw>,
     /// Slowdown factor for container runtime operations on this node; 1 is normal speed.
-    pub(super) pace: u32,
+    pub(super) slowdown_factor: u32,
 }
 
 impl Kubelet {
@@ -117,50 +116,51 @@ impl Kubelet {
             pool,
             version,
             incarnation: 0,
-            renewals: 0,
-            process: ProcessState::Down,
-            since: None,
-            served: true,
+            renewal_generation: 0,
+            process: KubeletProcessState::Down,
+            active_since: None,
+            has_api_access: true,
             registered: false,
-            register_wait: REGISTER_BACKOFF.0,
+            register_backoff: REGISTER_BACKOFF.0,
             registering: false,
-            joined: false,
-            settled: false,
-            configured: false,
-            network: false,
-            relist: Time::ZERO,
-            batch: Time::ZERO,
-            collection: Time::ZERO,
-            tick_due: false,
+            startup_complete: false,
+            runtime_ready: false,
+            cni_configured: false,
+            pod_network_ready: false,
+            relist_phase: Time::ZERO,
+            status_sync_phase: Time::ZERO,
+            container_gc_phase: Time::ZERO,
+            status_sync_scheduled: false,
             pods: Vec::new(),
-            pulls: VecDeque::new(),
-            images: IdSet::default(),
-            wiped: None,
-            leaving: false,
-            hashes_since: Time::ZERO,
-            rehashes: false,
-            works_until: Time::ZERO,
-            flaw: None,
-            pace: 1,
+            image_pull_queue: VecDeque::new(),
+            cached_images: IdSet::default(),
+            disk_wiped_at: None,
+            shutting_down: false,
+            container_hash_changed_at: Time::ZERO,
+            must_restart_static_pods: false,
+            runtime_busy_until: Time::ZERO,
+            injected_fault: None,
+            slowdown_factor: 1,
         }
     }
 
     /// Puts the kubelet in the state of one that has been running since long before the run began.
     pub(super) fn init_as_running(&mut self, version: Version, ctx: &Ctx<'_>) {
         self.version = version;
-        (self.process, self.registered, self.joined, self.network) = (ProcessState::Synced, true, true, true);
-        (self.settled, self.configured) = (true, true);
-        self.relist = Time::ZERO + self.sample_timer_offset(0, PLEG_RELIST_PERIOD, ctx);
+        (self.process, self.registered, self.startup_complete, self.pod_network_ready) =
+            (KubeletProcessState::Synced, true, true, true);
+        (self.runtime_ready, self.cni_configured) = (true, true);
+        self.relist_phase = Time::ZERO + self.sample_timer_offset(0, PLEG_RELIST_PERIOD, ctx);
         // Kubelets that were started at the same time share the phases of the timers that begin at process start.
         let started = if ctx.spec.timings.kubelets_together { Name::new("kubelets") } else { self.name };
-        self.batch = Time::ZERO + self.sample_timer_offset_for(started, 1, STATUS_SYNC_PERIOD, ctx);
-        self.collection = Time::ZERO + self.sample_timer_offset_for(started, 2, CONTAINER_GC_PERIOD, ctx);
+        self.status_sync_phase = Time::ZERO + self.sample_timer_offset_for(started, 1, STATUS_MANAGER_SYNC_PERIOD, ctx);
+        self.container_gc_phase = Time::ZERO + self.sample_timer_offset_for(started, 2, CONTAINER_GC_PERIOD, ctx);
     }
     /// Sets the version of the next kubelet process, and records whether that changes the container hash algorithm.
     fn set_version(&mut self, version: Version, now: Time) {
         let hash = |version| Behaviour::of(version).container_hash;
         if hash(self.version) != hash(version) {
-            (self.hashes_since, self.rehashes) = (now, true);
+            (self.container_hash_changed_at, self.must_restart_static_pods) = (now, true);
         }
         self.version = version;
     }
@@ -172,7 +172,7 @@ impl Kubelet {
     }
     /// Whether the pod network is set up, so that pods without `hostNetwork` can start.
     pub(super) fn has_pod_network(&self) -> bool {
-        self.network
+        self.pod_network_ready
     }
     /// Whether the kubelet process is active and is the one identified by `incarnation`.
     pub(super) fn is_initialized_incarnation(&self, incarnation: u32) -> bool {
@@ -180,35 +180,35 @@ impl Kubelet {
     }
     /// Whether the kubelet process is running and has finished initializing.
     pub(super) fn is_initialized(&self) -> bool {
-        matches!(self.process, ProcessState::Acting | ProcessState::Synced)
+        matches!(self.process, KubeletProcessState::AwaitingPodList | KubeletProcessState::Synced)
     }
     /// Whether the kubelet has listed its pods and is managing them.
     pub(super) fn has_listed_pods(&self) -> bool {
-        self.process == ProcessState::Synced
+        self.process == KubeletProcessState::Synced
     }
     /// Time of the next PLEG relist at or after `now`.
     pub(super) fn next_relist(&self, now: Time) -> Time {
-        now.next_tick(self.relist, PLEG_RELIST_PERIOD)
+        now.next_tick(self.relist_phase, PLEG_RELIST_PERIOD)
     }
     /// Time of the status manager's next periodic sync, strictly after `now`.
     pub(super) fn next_status_sync(&self, now: Time) -> Time {
-        (now + Span::nanos(1)).next_tick(self.batch, STATUS_SYNC_PERIOD)
+        (now + Span::nanos(1)).next_tick(self.status_sync_phase, STATUS_MANAGER_SYNC_PERIOD)
     }
     /// Time of the next garbage collection of dead containers and sandboxes.
     pub(super) fn next_container_gc(&self, now: Time) -> Time {
-        now.next_tick(self.collection, CONTAINER_GC_PERIOD)
+        now.next_tick(self.container_gc_phase, CONTAINER_GC_PERIOD)
     }
     /// Whether the kubelet process has been active for less than `age` at time `at_time`.
     pub(super) fn is_younger_than(&self, age: Span, at_time: Time) -> bool {
-        self.since.is_some_and(|since| at_time.since(since) < age)
+        self.active_since.is_some_and(|since| at_time.since(since) < age)
     }
     /// Whether the workload's image is cached on the node.
     pub(super) fn has_image(&self, app: AppId) -> bool {
-        self.images.contains(app)
+        self.cached_images.contains(app)
     }
     /// Records that the workload's image is cached on the node.
     pub(super) fn remember_image(&mut self, app: AppId) {
-        self.images.set_membership(app, true);
+        self.cached_images.set_membership(app, true);
     }
     /// Returns a key for random samples that differs for each kubelet process and container restart, and between the
     /// startup and termination of a pod.
@@ -225,11 +225,11 @@ impl Kubelet {
     /// Launches a new kubelet process, which becomes active after a sampled startup delay.
     fn start(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         self.incarnation += 1;
-        self.leaving = false;
-        (self.process, self.tick_due, self.registering) = (ProcessState::Starting, false, false);
-        self.pulls.clear();
-        if self.flaw == Some(KubeletFlaw::NeverStarts) {
-            self.process = ProcessState::Down;
+        self.shutting_down = false;
+        (self.process, self.status_sync_scheduled, self.registering) = (KubeletProcessState::Starting, false, false);
+        self.image_pull_queue.clear();
+        if self.injected_fault == Some(KubeletFlaw::NeverStarts) {
+            self.process = KubeletProcessState::Down;
             return;
         }
         let name = self.name.part(2);
@@ -252,21 +252,21 @@ impl Kubelets {
         let kubelet = &mut self.nodes[node];
         kubelet.set_version(version, ctx.now);
         // No container survives a reboot, so none needs a restart for a changed hash.
-        kubelet.rehashes = false;
+        kubelet.must_restart_static_pods = false;
         // The kubelet's API writes count as failing until its API client has connected.
-        (kubelet.registered, kubelet.joined, kubelet.served) = (false, false, false);
-        kubelet.settled = false;
+        (kubelet.registered, kubelet.startup_complete, kubelet.has_api_access) = (false, false, false);
+        kubelet.runtime_ready = false;
         kubelet.start(node, ctx);
     }
 
     /// Injects a fault into the node's kubelet, or clears it if `flaw` is `None`.
     pub fn set_flaw(&mut self, node: NodeId, flaw: Option<KubeletFlaw>) {
-        self.nodes[node].flaw = flaw;
+        self.nodes[node].injected_fault = flaw;
     }
 
     /// Multiplies the duration of the node's future container runtime operations by `factor` (at least 1).
     pub fn set_pace(&mut self, node: NodeId, factor: u32) {
-        self.nodes[node].pace = factor.max(1);
+        self.nodes[node].slowdown_factor = factor.max(1);
     }
 
     /// Handles the start of an operating system shutdown: the kubelet exits and running containers receive SIGTERM.
@@ -275,7 +275,7 @@ impl Kubelets {
     pub fn machine_stops(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         self.end_process(node, ctx);
         for pod in self.nodes[node].pods.clone() {
-            if self.workers.get(pod).is_some_and(|worker| worker.alive) {
+            if self.workers.get(pod).is_some_and(|worker| worker.process_running) {
                 ctx.note(Fact::PodTerminating { pod });
                 ctx.notify(Notice::Kubelet(KubeletNotice::Sigterm(pod)));
             }
@@ -288,10 +288,10 @@ impl Kubelets {
         self.mark_runtime_idle(node, ctx);
         for pod in std::mem::take(&mut self.nodes[node].pods) {
             if let Some(worker) = self.workers.get(pod) {
-                if worker.alive {
+                if worker.process_running {
                     ctx.notify(Notice::Kubelet(KubeletNotice::Sigkill(pod)));
                 }
-                if worker.sandbox {
+                if worker.has_sandbox {
                     ctx.notify(Notice::Kubelet(KubeletNotice::SandboxRemoved(pod)));
                     ctx.note(Fact::PodSilent { pod });
                 }
@@ -302,7 +302,7 @@ impl Kubelets {
 
     /// Restarts the kubelet process, unless it is down. Containers keep running.
     pub fn restart(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        if self.nodes[node].process == ProcessState::Down {
+        if self.nodes[node].process == KubeletProcessState::Down {
             return;
         }
         self.end_process(node, ctx);
@@ -311,14 +311,14 @@ impl Kubelets {
 
     /// Records that the node's disk was wiped, which removes cached images, local volumes and the CNI configuration.
     pub fn wiped(&mut self, node: NodeId, now: Time) {
-        (self.nodes[node].images, self.nodes[node].wiped) = (IdSet::default(), Some(now));
-        (self.nodes[node].network, self.nodes[node].configured) = (false, false);
+        (self.nodes[node].cached_images, self.nodes[node].disk_wiped_at) = (IdSet::default(), Some(now));
+        (self.nodes[node].pod_network_ready, self.nodes[node].cni_configured) = (false, false);
     }
 
     /// Records that the Node object no longer exists although it was not deleted. The kubelet registers again when it
     /// restarts.
     pub fn forgotten(&mut self, node: NodeId) {
-        (self.nodes[node].registered, self.nodes[node].joined) = (false, false);
+        (self.nodes[node].registered, self.nodes[node].startup_complete) = (false, false);
     }
 
     /// Stops the kubelet process immediately. Containers keep running unmanaged.
@@ -328,7 +328,7 @@ impl Kubelets {
 
     /// Whether the kubelet process is stopped or its machine is off.
     pub fn is_down(&self, node: NodeId) -> bool {
-        self.nodes[node].process == ProcessState::Down
+        self.nodes[node].process == KubeletProcessState::Down
     }
 
     /// Starts a stopped kubelet at `version`. It takes over the running containers once its API client has connected,
@@ -336,7 +336,7 @@ impl Kubelets {
     pub fn starts(&mut self, node: NodeId, version: Version, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
         kubelet.set_version(version, ctx.now);
-        kubelet.served = false;
+        kubelet.has_api_access = false;
         kubelet.start(node, ctx);
     }
 
@@ -351,10 +351,10 @@ impl Kubelets {
     /// Status updates that could not be sent during an outage are sent in the status manager's next periodic sync.
     pub fn served(&mut self, node: NodeId, served: bool, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
-        if kubelet.served == served {
+        if kubelet.has_api_access == served {
             return;
         }
-        kubelet.served = served;
+        kubelet.has_api_access = served;
         if !kubelet.is_initialized() {
             return;
         }
@@ -379,24 +379,24 @@ impl Kubelets {
     /// Stops waiting for the watch to confirm this pod's last status update, for example because another client has
     /// overwritten it.
     pub(crate) fn stop_awaiting_status_of(&mut self, pod: PodId) {
-        if self.workers.get(pod).is_some_and(|worker| !worker.echoed)
+        if self.workers.get(pod).is_some_and(|worker| !worker.status_confirmed)
             && let Some(worker) = self.workers.get_mut(pod)
         {
-            worker.echoed = true;
+            worker.status_confirmed = true;
         }
     }
 
     /// Ends the kubelet process and invalidates all of its scheduled events.
     fn end_process(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
-        if kubelet.process == ProcessState::Down {
+        if kubelet.process == KubeletProcessState::Down {
             return;
         }
-        if kubelet.is_initialized() && kubelet.served && kubelet.registered {
+        if kubelet.is_initialized() && kubelet.has_api_access && kubelet.registered {
             ctx.notify(Notice::Kubelet(KubeletNotice::Pulse(node, false)));
         }
         kubelet.incarnation += 1;
-        kubelet.process = ProcessState::Down;
+        kubelet.process = KubeletProcessState::Down;
         for pod in &kubelet.pods {
             if let Some(worker) = self.workers.get_mut(*pod) {
                 worker.cancel_events();
@@ -407,19 +407,19 @@ impl Kubelets {
     /// Makes a starting kubelet process active: resets its timers, registers the Node if necessary and syncs its pods.
     pub(super) fn finish_initialization(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
-        if kubelet.process != ProcessState::Starting {
+        if kubelet.process != KubeletProcessState::Starting {
             return;
         }
-        kubelet.process = ProcessState::Acting;
-        kubelet.since = Some(ctx.now);
-        kubelet.relist = ctx.now + kubelet.sample_timer_offset(0, PLEG_RELIST_PERIOD, ctx);
-        (kubelet.batch, kubelet.collection) = (ctx.now, ctx.now);
-        kubelet.register_wait = REGISTER_BACKOFF.0;
-        let (registered, joined, version) = (kubelet.registered, kubelet.joined, kubelet.version);
-        if std::mem::take(&mut kubelet.rehashes) {
+        kubelet.process = KubeletProcessState::AwaitingPodList;
+        kubelet.active_since = Some(ctx.now);
+        kubelet.relist_phase = ctx.now + kubelet.sample_timer_offset(0, PLEG_RELIST_PERIOD, ctx);
+        (kubelet.status_sync_phase, kubelet.container_gc_phase) = (ctx.now, ctx.now);
+        kubelet.register_backoff = REGISTER_BACKOFF.0;
+        let (registered, joined, version) = (kubelet.registered, kubelet.startup_complete, kubelet.version);
+        if std::mem::take(&mut kubelet.must_restart_static_pods) {
             ctx.notify(Notice::Kubelet(KubeletNotice::RestartsStaticPods(node)));
         }
-        if registered && kubelet.served {
+        if registered && kubelet.has_api_access {
             ctx.notify(Notice::Kubelet(KubeletNotice::Pulse(node, true)));
         }
         if registered && !joined {
@@ -435,10 +435,10 @@ impl Kubelets {
     /// Does nothing while the API server is unreachable, so containers keep running unmanaged.
     fn initial_sync(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
-        if kubelet.process != ProcessState::Acting || !kubelet.served {
+        if kubelet.process != KubeletProcessState::AwaitingPodList || !kubelet.has_api_access {
             return;
         }
-        kubelet.process = ProcessState::Synced;
+        kubelet.process = KubeletProcessState::Synced;
         for pod in kubelet.pods.clone() {
             self.resume_pod(pod, ctx);
         }
@@ -452,10 +452,10 @@ impl Kubelets {
     /// termination.
     fn resume_pod(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        let is_changed = worker.started < self.nodes[worker.node].hashes_since;
-        worker.added = ctx.now;
-        worker.backoffs = 0;
-        let (alive, sandbox, ends) = (worker.alive, worker.sandbox, worker.is_deleted());
+        let is_changed = worker.started_at < self.nodes[worker.node].container_hash_changed_at;
+        worker.added_at = ctx.now;
+        worker.backoff_step = 0;
+        let (alive, sandbox, ends) = (worker.process_running, worker.has_sandbox, worker.is_deleted());
         match (alive, sandbox, ends) {
             (true, _, true) => self.schedule_termination(pod, ctx),
             (true, _, false) => {
@@ -466,26 +466,26 @@ impl Kubelets {
             }
             (false, true, true) => self.remove_sandbox(pod, ctx),
             (false, true, false) => match worker.stage {
-                WorkerStage::Pulling | WorkerStage::Backoff => self.ensure_image(pod, ctx),
-                WorkerStage::Starting => self.start_container(pod, ctx),
-                WorkerStage::Waiting
-                | WorkerStage::Sandbox
-                | WorkerStage::Running
-                | WorkerStage::Exited
-                | WorkerStage::Told
-                | WorkerStage::Hook
-                | WorkerStage::Stopping
-                | WorkerStage::Removing
-                | WorkerStage::Reclaiming
-                | WorkerStage::Done => {
-                    worker.mark = ctx.now;
+                PodWorkerStage::Pulling | PodWorkerStage::Backoff => self.ensure_image(pod, ctx),
+                PodWorkerStage::Starting => self.start_container(pod, ctx),
+                PodWorkerStage::Waiting
+                | PodWorkerStage::CreatingSandbox
+                | PodWorkerStage::Running
+                | PodWorkerStage::Exited
+                | PodWorkerStage::DeletionObserved
+                | PodWorkerStage::PreStopHook
+                | PodWorkerStage::Stopping
+                | PodWorkerStage::RemovingSandbox
+                | PodWorkerStage::CleaningUp
+                | PodWorkerStage::Done => {
+                    worker.stage_timestamp = ctx.now;
                     let at = self.nodes[worker.node].next_relist(ctx.now);
-                    self.enter_stage_until(pod, WorkerStage::Exited, at, ctx);
+                    self.enter_stage_until(pod, PodWorkerStage::Exited, at, ctx);
                 }
             },
             (false, false, true) => self.begin_pod_cleanup(pod, ctx),
             (false, false, false) => {
-                self.enter_stage_for(pod, WorkerStage::Waiting, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx)
+                self.enter_stage_for(pod, PodWorkerStage::Waiting, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx)
             }
         }
     }

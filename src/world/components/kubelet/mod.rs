@@ -38,7 +38,7 @@ use crate::world::store::{Phase, PodObject, Revision, Touched};
 pub use faults::{Doomed, KubeletDisturbance, Registry};
 use lifecycle::Kubelet;
 pub use lifecycle::KubeletFlaw;
-use worker::{PodWorker, WorkerStage};
+use worker::{PodWorker, PodWorkerStage};
 use workers::PodWorkers;
 
 /// A notification from a kubelet to other simulated components about its pods or its node.
@@ -73,7 +73,7 @@ pub enum KubeletEvent {
     Answer {
         /// The node whose kubelet sent the request.
         node: NodeId,
-        /// Identifies the request: a pod id, `TOKEN_REGISTER` or `TOKEN_NODE_STATUS`.
+        /// Identifies the request: a pod id, `REGISTER_REQUEST_TOKEN` or `NODE_STATUS_REQUEST_TOKEN`.
         token: u32,
         /// Success, or the API error.
         result: Outcome,
@@ -156,15 +156,15 @@ pub struct Kubelets {
     nodes: IdVec<NodeId, Kubelet>,
     workers: PodWorkers,
     /// Whether to model CPU contention between nodes. True if any workload sets `latency_busy`.
-    share_processors: bool,
+    models_cpu_contention: bool,
     /// Whether the CNI plugin is simulated as a workload with a pod on each node.
-    cni: bool,
+    has_cni_pods: bool,
     /// Current state of the image registry.
     registry: Registry,
     /// The workloads whose image is not in the registry.
     missing_images: Vec<AppId>,
     /// Active crash faults: the targeted containers, and how long after starting they crash.
-    doomed: Vec<(Doomed, Span)>,
+    crash_faults: Vec<(Doomed, Span)>,
 }
 
 impl Kubelets {
@@ -173,11 +173,11 @@ impl Kubelets {
         Kubelets {
             nodes: IdVec::new(),
             workers: PodWorkers::default(),
-            share_processors: false,
-            cni: false,
+            models_cpu_contention: false,
+            has_cni_pods: false,
             registry: Registry::Slower(1),
             missing_images: Vec::new(),
-            doomed: Vec::new(),
+            crash_faults: Vec::new(),
         }
     }
 
@@ -192,8 +192,8 @@ impl Kubelets {
             "a node was added to the simulated kubelets out of index order"
         );
         if self.nodes.is_empty() {
-            self.share_processors = ctx.spec.apps.iter().any(|app| app.latency_busy.is_some());
-            self.cni = ctx.spec.apps.iter().any(|app| app.is_cni);
+            self.models_cpu_contention = ctx.spec.apps.iter().any(|app| app.latency_busy.is_some());
+            self.has_cni_pods = ctx.spec.apps.iter().any(|app| app.is_cni);
         }
         self.nodes.push(Kubelet::new(name, client, pool, ctx.spec.control_plane.from));
     }
@@ -212,7 +212,14 @@ impl Kubelets {
             self.nodes[node].remember_image(object.app);
             push_growing_in_small_steps(&mut self.nodes[node].pods, *pod);
             let (posted, unhealthy) = ((object.phase, object.ready), !object.ready);
-            self.workers.insert(*pod, PodWorker { posted, unhealthy, ..PodWorker::ready_since_before_run(node) });
+            self.workers.insert(
+                *pod,
+                PodWorker {
+                    last_sent_status: posted,
+                    never_ready: unhealthy,
+                    ..PodWorker::ready_since_before_run(node)
+                },
+            );
             self.workers.compact_if_idle(*pod, &ctx.spec.apps[object.app], ctx.now);
         }
         ctx.notify(Notice::Kubelet(KubeletNotice::Pulse(node, true)));
@@ -305,8 +312,8 @@ impl Kubelets {
         }
     }
 
-    /// Relists the node's pods and its Node object at revision `at`, as when a watch cannot be resumed.
-    pub(super) fn relist_from_api(&mut self, node: NodeId, at: Revision, ctx: &mut Ctx<'_>) {
+    /// Relists the node's pods and its Node object at revision `revision`, as when a watch cannot be resumed.
+    pub(super) fn relist_from_api(&mut self, node: NodeId, revision: Revision, ctx: &mut Ctx<'_>) {
         if !self.nodes[node].has_listed_pods() {
             return;
         }
@@ -314,18 +321,18 @@ impl Kubelets {
         let known = &self.nodes[node].pods;
         let same = known.iter().zip(store.pods_on(node)).take_while(|(known, bound)| known == bound).count();
         let others = store.pods_on(node)[same..].iter().filter(|pod| !known[same..].contains(pod));
-        let since = store.touched_on(node, at, store.revision());
+        let since = store.touched_on(node, revision, store.revision());
         let is_as_listed = |pod: PodId| since.as_ref().is_some_and(|since| !since.contains(&Touched::Pod(pod)));
         let is_news = |pod: &&PodId| {
             !(self.workers.is_compact(**pod) && store.pods().is_running_and_ready(**pod) && is_as_listed(**pod))
         };
         let news: Vec<PodId> = known.iter().filter(is_news).chain(others).copied().collect();
         for pod in &news {
-            if let Some(object) = store.pods().at(*pod, at).filter(|object| object.node == Some(node)) {
+            if let Some(object) = store.pods().at(*pod, revision).filter(|object| object.node == Some(node)) {
                 self.on_pod_observed(node, *pod, &object, ctx);
             }
         }
-        self.on_node_observed(node, at, ctx);
+        self.on_node_observed(node, revision, ctx);
     }
 
     /// Reacts to the observed state of a pod bound to this node: starts it, stops it or reconciles its status.
@@ -348,23 +355,23 @@ impl Kubelets {
             return;
         };
         match worker.stage {
-            WorkerStage::Waiting => self.create_sandbox(pod, ctx),
-            WorkerStage::Sandbox => self.on_sandbox_created(pod, ctx),
-            WorkerStage::Pulling => self.finish_pull(pod, ctx),
-            WorkerStage::Starting => self.on_container_started(pod, ctx),
-            WorkerStage::Exited => self.on_exit_detected(pod, ctx),
-            WorkerStage::Backoff => self.ensure_image(pod, ctx),
-            WorkerStage::Told => self.begin_container_stop(pod, ctx),
-            WorkerStage::Hook => self.on_pre_stop_finished(pod, ctx),
-            WorkerStage::Stopping => self.on_grace_period_expired(pod, ctx),
-            WorkerStage::Removing => self.on_sandbox_removed(pod, ctx),
-            WorkerStage::Reclaiming => self.on_resources_reclaimed(pod, ctx),
-            WorkerStage::Running | WorkerStage::Done => {}
+            PodWorkerStage::Waiting => self.create_sandbox(pod, ctx),
+            PodWorkerStage::CreatingSandbox => self.on_sandbox_created(pod, ctx),
+            PodWorkerStage::Pulling => self.finish_pull(pod, ctx),
+            PodWorkerStage::Starting => self.on_container_started(pod, ctx),
+            PodWorkerStage::Exited => self.on_exit_detected(pod, ctx),
+            PodWorkerStage::Backoff => self.ensure_image(pod, ctx),
+            PodWorkerStage::DeletionObserved => self.begin_container_stop(pod, ctx),
+            PodWorkerStage::PreStopHook => self.on_pre_stop_finished(pod, ctx),
+            PodWorkerStage::Stopping => self.on_grace_period_expired(pod, ctx),
+            PodWorkerStage::RemovingSandbox => self.on_sandbox_removed(pod, ctx),
+            PodWorkerStage::CleaningUp => self.on_resources_reclaimed(pod, ctx),
+            PodWorkerStage::Running | PodWorkerStage::Done => {}
         }
     }
 
     /// Moves the pod worker to `stage` and schedules the end of that stage for `at`.
-    fn enter_stage_until(&mut self, pod: PodId, stage: WorkerStage, at: Time, ctx: &mut Ctx<'_>) {
+    fn enter_stage_until(&mut self, pod: PodId, stage: PodWorkerStage, at: Time, ctx: &mut Ctx<'_>) {
         if let Some(worker) = self.workers.get_mut(pod) {
             let (node, generation) = (worker.node, worker.enter_stage(stage));
             self.record_disk_and_cpu_load(node, stage, at, ctx);
@@ -376,7 +383,7 @@ impl Kubelets {
     fn enter_stage_for(
         &mut self,
         pod: PodId,
-        stage: WorkerStage,
+        stage: PodWorkerStage,
         duration: crate::engine::Dist,
         purpose: Purpose,
         ctx: &mut Ctx<'_>,
@@ -384,7 +391,8 @@ impl Kubelets {
         let Some(worker) = self.workers.get(pod) else { return };
         let ordinal = self.nodes[worker.node].random_sample_key(&worker);
         let name = ctx.store.pods().name(pod);
-        let duration = duration.sample(&mut ctx.draw(purpose, name, ordinal)) * u64::from(self.nodes[worker.node].pace);
+        let duration =
+            duration.sample(&mut ctx.draw(purpose, name, ordinal)) * u64::from(self.nodes[worker.node].slowdown_factor);
         self.enter_stage_until(pod, stage, ctx.now + duration, ctx);
     }
 }

@@ -6,7 +6,7 @@ use crate::base::{Span, Time};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ProbeSchedule {
     /// Time of the first probe attempt.
-    pub(super) phase: Time,
+    pub(super) first_probe_at: Time,
     /// Interval between probe attempts. Must be greater than zero.
     pub(super) period: Span,
 }
@@ -14,15 +14,15 @@ pub(super) struct ProbeSchedule {
 impl ProbeSchedule {
     /// Returns the number of probe attempts in `[from, to)`.
     fn attempts_between(self, from: Time, to: Time) -> u64 {
-        let before = |t: Time| match t <= self.phase {
+        let before = |t: Time| match t <= self.first_probe_at {
             true => 0,
-            false => t.since(self.phase).as_nanos().div_ceil(self.period.as_nanos().max(1)),
+            false => t.since(self.first_probe_at).as_nanos().div_ceil(self.period.as_nanos().max(1)),
         };
         before(to).saturating_sub(before(from))
     }
     /// Returns the time of the `n`-th probe attempt at or after `from`, counting from 1.
     fn nth_attempt(self, from: Time, n: u32) -> Time {
-        from.next_tick(self.phase, self.period) + self.period * u64::from(n.saturating_sub(1))
+        from.next_tick(self.first_probe_at, self.period) + self.period * u64::from(n.saturating_sub(1))
     }
 }
 
@@ -33,48 +33,54 @@ impl ProbeSchedule {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ProbeState {
     /// Probe attempts before this time are already counted in the run of consecutive equal results.
-    as_of: Time,
+    counted_until: Time,
     /// Number of consecutive equal results.
-    run: u32,
+    consecutive_results: u32,
     /// The result of the current run of consecutive equal probe results: `true` for success.
-    last: bool,
+    last_succeeded: bool,
     /// The result of the probe attempts that have not been counted yet: `true` for success.
-    sees: bool,
+    next_succeeds: bool,
 }
 
 impl ProbeState {
     /// Returns a probe that is not running.
     pub(super) const fn idle() -> ProbeState {
-        ProbeState { as_of: Time::NEVER, run: 0, last: false, sees: false }
+        ProbeState { counted_until: Time::NEVER, consecutive_results: 0, last_succeeded: false, next_succeeds: false }
     }
     /// Returns a probe whose attempts count from `from` on and have the result `succeeds`.
     pub(super) const fn starting_at(from: Time, succeeds: bool) -> ProbeState {
-        ProbeState { as_of: from, run: 0, last: false, sees: succeeds }
+        ProbeState { counted_until: from, consecutive_results: 0, last_succeeded: false, next_succeeds: succeeds }
     }
     /// Returns a probe that has been succeeding for a long time.
     pub(super) const fn succeeding() -> ProbeState {
-        ProbeState { as_of: Time::ZERO, run: u32::MAX, last: true, sees: true }
+        ProbeState {
+            counted_until: Time::ZERO,
+            consecutive_results: u32::MAX,
+            last_succeeded: true,
+            next_succeeds: true,
+        }
     }
     /// Whether the probe has succeeded at least `successes` times in a row and is still succeeding.
     pub(super) fn is_stably_succeeding(self, successes: u32, now: Time) -> bool {
-        let often = self.last && self.run >= successes || successes == 0 && self.run == 0;
-        self.sees && often && self.as_of <= now
+        let often = self.last_succeeded && self.consecutive_results >= successes
+            || successes == 0 && self.consecutive_results == 0;
+        self.next_succeeds && often && self.counted_until <= now
     }
     /// Whether a probe attempt would succeed now.
     pub(super) const fn would_succeed(self) -> bool {
-        self.sees
+        self.next_succeeds
     }
     /// Counts the probe attempts before `to` that have not been counted yet.
     pub(super) fn count_attempts_until(&mut self, to: Time, schedule: ProbeSchedule) {
-        if to > self.as_of {
-            let passed = u32::try_from(schedule.attempts_between(self.as_of, to)).unwrap_or(u32::MAX);
+        if to > self.counted_until {
+            let passed = u32::try_from(schedule.attempts_between(self.counted_until, to)).unwrap_or(u32::MAX);
             self.record_attempts(passed);
-            self.as_of = to;
+            self.counted_until = to;
         }
     }
     /// Sets the result of the probe attempts that have not been counted yet. Call `count_attempts_until` first.
     pub(super) fn set_result(&mut self, succeeds: bool) {
-        self.sees = succeeds;
+        self.next_succeeds = succeeds;
     }
     /// Counts one additional probe attempt outside the regular schedule.
     pub(super) fn count_unscheduled_attempt(&mut self) {
@@ -83,17 +89,21 @@ impl ProbeState {
     /// Returns when the current result will have occurred `threshold` times in a row, assuming it does not change.
     /// Returns `Time::ZERO` if it already has.
     pub(super) fn threshold_reached_at(self, threshold: u32, schedule: ProbeSchedule) -> Time {
-        let have = if self.last == self.sees { self.run } else { 0 };
+        let have = if self.last_succeeded == self.next_succeeds { self.consecutive_results } else { 0 };
         match threshold.max(1).saturating_sub(have) {
             0 => Time::ZERO,
-            need => schedule.nth_attempt(self.as_of, need),
+            need => schedule.nth_attempt(self.counted_until, need),
         }
     }
 
     fn record_attempts(&mut self, attempt_count: u32) {
         if attempt_count > 0 {
-            self.run = if self.last == self.sees { self.run.saturating_add(attempt_count) } else { attempt_count };
-            self.last = self.sees;
+            self.consecutive_results = if self.last_succeeded == self.next_succeeds {
+                self.consecutive_results.saturating_add(attempt_count)
+            } else {
+                attempt_count
+            };
+            self.last_succeeded = self.next_succeeds;
         }
     }
 }
@@ -103,22 +113,23 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    const SCHEDULE: ProbeSchedule = ProbeSchedule { phase: Time::from_nanos(7), period: Span::nanos(10) };
+    const TEST_PROBE_SCHEDULE: ProbeSchedule =
+        ProbeSchedule { first_probe_at: Time::from_nanos(7), period: Span::nanos(10) };
 
     /// Reference implementation that runs every probe attempt. Returns the time and new value of each change of
     /// outcome.
     fn reference_probe_changes(
-        flips: &[u64],
-        first: u64,
+        result_change_times: &[u64],
+        start_nanos: u64,
         schedule: ProbeSchedule,
         thresholds: (u32, u32),
-        until: u64,
+        end_nanos: u64,
     ) -> Vec<(Time, bool)> {
         let (mut outcome, mut last, mut run) = (false, None, 0);
         let mut heard = Vec::new();
-        let mut at = Time::from_nanos(first).next_tick(schedule.phase, schedule.period);
-        while at.nanos() < until {
-            let sees = flips.iter().filter(|flip| **flip <= at.nanos()).count() % 2 == 1;
+        let mut at = Time::from_nanos(start_nanos).next_tick(schedule.first_probe_at, schedule.period);
+        while at.nanos() < end_nanos {
+            let sees = result_change_times.iter().filter(|flip| **flip <= at.nanos()).count() % 2 == 1;
             run = if last == Some(sees) { run + 1 } else { 1 };
             last = Some(sees);
             let threshold = if sees { thresholds.0 } else { thresholds.1 };
@@ -134,17 +145,17 @@ mod tests {
     /// Computes the same changes as `reference_probe_changes` using `ProbeState`, with one step per change of the
     /// probe's result.
     fn computed_probe_changes(
-        flips: &[u64],
-        first: u64,
+        result_change_times: &[u64],
+        start_nanos: u64,
         schedule: ProbeSchedule,
         thresholds: (u32, u32),
-        until: u64,
+        end_nanos: u64,
     ) -> Vec<(Time, bool)> {
         let mut heard = Vec::new();
         let mut outcome = false;
-        let early = flips.iter().filter(|flip| **flip <= first).count();
-        let mut probe = ProbeState::starting_at(Time::from_nanos(first), early % 2 == 1);
-        for next in flips[early..].iter().copied().chain([until]) {
+        let early = result_change_times.iter().filter(|flip| **flip <= start_nanos).count();
+        let mut probe = ProbeState::starting_at(Time::from_nanos(start_nanos), early % 2 == 1);
+        for next in result_change_times[early..].iter().copied().chain([end_nanos]) {
             if probe.would_succeed() != outcome {
                 let threshold = if probe.would_succeed() { thresholds.0 } else { thresholds.1 };
                 let at = probe.threshold_reached_at(threshold, schedule);
@@ -163,18 +174,18 @@ mod tests {
     proptest! {
         #[test]
         fn computed_thresholds_match_running_every_probe_attempt(
-            mut flips in proptest::collection::vec(0_u64..2_000, 0..40),
+            mut result_change_times in proptest::collection::vec(0_u64..2_000, 0..40),
             first in 0_u64..200,
             phase in 0_u64..300,
             period in 1_u64..60,
             successes in 1_u32..4,
             failures in 1_u32..6,
         ) {
-            flips.sort_unstable();
-            flips.dedup();
-            let ticks = ProbeSchedule { phase: Time::from_nanos(phase), period: Span::nanos(period) };
-            let eager = reference_probe_changes(&flips, first, ticks, (successes, failures), 2_500);
-            prop_assert_eq!(computed_probe_changes(&flips, first, ticks, (successes, failures), 2_500), eager);
+            result_change_times.sort_unstable();
+            result_change_times.dedup();
+            let ticks = ProbeSchedule { first_probe_at: Time::from_nanos(phase), period: Span::nanos(period) };
+            let eager = reference_probe_changes(&result_change_times, first, ticks, (successes, failures), 2_500);
+            prop_assert_eq!(computed_probe_changes(&result_change_times, first, ticks, (successes, failures), 2_500), eager);
         }
     }
 
@@ -183,24 +194,24 @@ mod tests {
     #[test]
     fn the_failure_threshold_is_reached_at_the_third_failed_attempt() {
         let mut probe = ProbeState::succeeding();
-        probe.count_attempts_until(Time::from_nanos(20), SCHEDULE);
+        probe.count_attempts_until(Time::from_nanos(20), TEST_PROBE_SCHEDULE);
         probe.set_result(false);
-        assert_eq!(probe.threshold_reached_at(3, SCHEDULE), Time::from_nanos(47));
+        assert_eq!(probe.threshold_reached_at(3, TEST_PROBE_SCHEDULE), Time::from_nanos(47));
     }
 
     #[test]
-    fn a_success_between_failures_starts_the_count_again() {
+    fn a_probe_success_between_failures_resets_the_failure_count() {
         let mut probe = ProbeState::starting_at(Time::ZERO, false);
-        probe.count_attempts_until(Time::from_nanos(20), SCHEDULE);
+        probe.count_attempts_until(Time::from_nanos(20), TEST_PROBE_SCHEDULE);
         probe.set_result(true);
-        probe.count_attempts_until(Time::from_nanos(30), SCHEDULE);
+        probe.count_attempts_until(Time::from_nanos(30), TEST_PROBE_SCHEDULE);
         probe.set_result(false);
-        assert_eq!(probe.threshold_reached_at(3, SCHEDULE), Time::from_nanos(57));
+        assert_eq!(probe.threshold_reached_at(3, TEST_PROBE_SCHEDULE), Time::from_nanos(57));
     }
 
     #[test]
     fn no_probe_attempt_counts_before_the_initial_delay() {
         let probe = ProbeState::starting_at(Time::from_nanos(18), true);
-        assert_eq!(probe.threshold_reached_at(1, SCHEDULE), Time::from_nanos(27));
+        assert_eq!(probe.threshold_reached_at(1, TEST_PROBE_SCHEDULE), Time::from_nanos(27));
     }
 }

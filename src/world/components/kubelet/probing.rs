@@ -1,7 +1,7 @@
 //! Startup, readiness and liveness probes: when they begin, and what happens when one reaches its threshold.
 
 use super::probes::{ProbeSchedule, ProbeState};
-use super::worker::{PodWorker, WorkerStage};
+use super::worker::{PodWorker, PodWorkerStage};
 use super::{KubeletEvent, Kubelets};
 use crate::base::{Span, Time};
 use crate::world::ids::{AppId, PodId};
@@ -31,7 +31,7 @@ impl ContainerProbeKind {
 
 impl PodWorker {
     fn probe_gating_readiness(&self) -> ContainerProbeKind {
-        if self.passed { ContainerProbeKind::Readiness } else { ContainerProbeKind::Startup }
+        if self.startup_passed { ContainerProbeKind::Readiness } else { ContainerProbeKind::Startup }
     }
 }
 
@@ -41,7 +41,7 @@ impl Kubelets {
     pub(super) fn begin_probes(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         let app = &ctx.spec.apps[ctx.store.pods().app(pod)];
-        worker.passed = app.startup.is_none();
+        worker.startup_passed = app.startup.is_none();
         worker.liveness = ProbeState::idle();
         worker.readiness = ProbeState::idle();
         if let Some(probe) = app.startup {
@@ -57,7 +57,7 @@ impl Kubelets {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         let app = &ctx.spec.apps[ctx.store.pods().app(pod)];
         let sees = ctx.serving.answers(pod);
-        worker.passed = true;
+        worker.startup_passed = true;
         worker.readiness = ProbeState::idle();
         worker.ready = app.readiness.is_none();
         if let Some(probe) = app.readiness {
@@ -81,8 +81,8 @@ impl Kubelets {
     pub(super) fn resume_probes(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         let keeps = self.nodes[worker.node].version_behaviour().keeps_readiness;
-        let (seen, passed, ready) = (worker.seen, worker.passed, worker.ready);
-        worker.enter_stage(WorkerStage::Running);
+        let (seen, passed, ready) = (worker.seen_by_pleg, worker.startup_passed, worker.ready);
+        worker.enter_stage(PodWorkerStage::Running);
         if !seen || worker.sandbox_dead {
             return self.schedule_pleg_check(pod, ctx);
         }
@@ -102,12 +102,12 @@ impl Kubelets {
     /// Updates the pod's future probe results after a change in how the pod responds to connections.
     pub fn serving_changed(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod) else { return };
-        if worker.seen && self.nodes[worker.node].has_listed_pods() {
+        if worker.seen_by_pleg && self.nodes[worker.node].has_listed_pods() {
             self.count_probe_attempts(pod, ctx.now, ctx);
-            let goes = matches!(worker.stage, WorkerStage::Hook | WorkerStage::Stopping);
+            let goes = matches!(worker.stage, PodWorkerStage::PreStopHook | PodWorkerStage::Stopping);
             let app = ctx.store.pods().app(pod);
             let is_red = goes && ctx.spec.apps[app].unready_at_stop
-                || worker.stage == WorkerStage::Stopping && ctx.store.layout().network.is_unready_in_lameduck(app);
+                || worker.stage == PodWorkerStage::Stopping && ctx.store.layout().network.is_unready_in_lameduck(app);
             if let Some(worker) = self.workers.get_mut(pod) {
                 worker.readiness.set_result(ctx.serving.answers(pod) && !is_red);
                 worker.liveness.set_result(ctx.serving.answers(pod));
@@ -142,14 +142,14 @@ impl Kubelets {
         let gate = worker.probe_gating_readiness();
         // A terminating pod runs only its readiness probe.
         let starting =
-            gate == ContainerProbeKind::Startup && worker.stage == WorkerStage::Running && !worker.is_deleted();
+            gate == ContainerProbeKind::Startup && worker.stage == PodWorkerStage::Running && !worker.is_deleted();
         let waits =
             starting || (gate == ContainerProbeKind::Readiness && worker.readiness.would_succeed() != worker.ready);
         if waits && let Some((spec, ticks)) = self.probe_schedule(pod, &worker, gate, app, ctx) {
             let at = threshold_reached_at(worker.readiness, spec, ticks, ctx.serving.of(pod));
             ctx.at(at, Event::Kubelet(KubeletEvent::Readiness { pod, generation }));
         }
-        let lives = worker.stage == WorkerStage::Running && !worker.is_deleted() && worker.passed;
+        let lives = worker.stage == PodWorkerStage::Running && !worker.is_deleted() && worker.startup_passed;
         if lives
             && !worker.liveness.would_succeed()
             && let Some((spec, ticks)) = self.probe_schedule(pod, &worker, ContainerProbeKind::Liveness, app, ctx)
@@ -184,7 +184,7 @@ impl Kubelets {
 
     /// Stops the liveness and startup probes of a container that is being stopped. The readiness probe continues.
     pub(super) fn stop_non_readiness_probes(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        if self.workers.get(pod).is_some_and(|worker| worker.seen) {
+        if self.workers.get(pod).is_some_and(|worker| worker.seen_by_pleg) {
             self.schedule_probe_thresholds(pod, ctx);
         }
     }
@@ -205,8 +205,8 @@ impl Kubelets {
         let spec = kind.spec_in(&ctx.spec.apps[app])?;
         let kubelet = &self.nodes[worker.node];
         let jitters = kubelet.version_behaviour().probe_jitter_always
-            || worker.added == Time::ZERO
-            || kubelet.is_younger_than(spec.period, worker.added);
+            || worker.added_at == Time::ZERO
+            || kubelet.is_younger_than(spec.period, worker.added_at);
         let jitter = match jitters {
             true => {
                 let name = ctx.store.pods().name(pod).part(kind as u64);
@@ -214,14 +214,14 @@ impl Kubelets {
             }
             false => Span::ZERO,
         };
-        Some((spec, ProbeSchedule { phase: worker.added + jitter, period: spec.period }))
+        Some((spec, ProbeSchedule { first_probe_at: worker.added_at + jitter, period: spec.period }))
     }
 }
 
 /// Returns when probe results begin to count: `initialDelaySeconds` after the container started, or `now` if that is
 /// later.
 fn first_counted_probe_at(worker: &PodWorker, probe: ProbeSpec, now: Time) -> Time {
-    now.max(worker.started + probe.initial_delay)
+    now.max(worker.started_at + probe.initial_delay)
 }
 
 /// Returns when the probe reaches its threshold if its result does not change. A probe that gets no response fails only

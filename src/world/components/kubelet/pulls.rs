@@ -2,7 +2,7 @@
 
 use super::Kubelets;
 use super::faults::Registry;
-use super::worker::WorkerStage;
+use super::worker::PodWorkerStage;
 use crate::base::{Name, Span};
 use crate::engine::Dist;
 use crate::world::ids::{AppId, NodeId, PodId};
@@ -36,10 +36,10 @@ impl Kubelets {
             return self.start_container(pod, ctx);
         }
         if let Some(worker) = self.workers.get_mut(pod) {
-            worker.enter_stage(WorkerStage::Pulling);
+            worker.enter_stage(PodWorkerStage::Pulling);
         }
-        self.nodes[node].pulls.push_back(pod);
-        if self.nodes[node].pulls.len() == 1 {
+        self.nodes[node].image_pull_queue.push_back(pod);
+        if self.nodes[node].image_pull_queue.len() == 1 {
             self.start_next_pull(node, ctx);
         }
     }
@@ -47,7 +47,7 @@ impl Kubelets {
     /// Starts the next queued image pull. Pulls run one at a time, because `serializeImagePulls` defaults to true in
     /// the kubelet configuration.
     fn start_next_pull(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        while let Some(pod) = self.nodes[node].pulls.front().copied() {
+        while let Some(pod) = self.nodes[node].image_pull_queue.front().copied() {
             let app = ctx.store.pods().app(pod);
             if !self.is_image_present(node, app, ctx) {
                 let asked = &ctx.spec.apps[app];
@@ -55,14 +55,14 @@ impl Kubelets {
                 let ordinal = u64::from(self.nodes[node].incarnation);
                 let lasting = asked.image_pull.sample(&mut ctx.draw(Purpose::ImagePull, name, ordinal));
                 let Registry::Slower(factor) = self.registry_for(app) else {
-                    self.nodes[node].pulls.pop_front();
+                    self.nodes[node].image_pull_queue.pop_front();
                     self.on_pull_failed(pod, ctx);
                     continue;
                 };
                 let lasting = lasting * u64::from(factor);
-                return self.enter_stage_until(pod, WorkerStage::Pulling, ctx.now + lasting, ctx);
+                return self.enter_stage_until(pod, PodWorkerStage::Pulling, ctx.now + lasting, ctx);
             }
-            self.nodes[node].pulls.pop_front();
+            self.nodes[node].image_pull_queue.pop_front();
             self.start_container(pod, ctx);
         }
     }
@@ -72,7 +72,7 @@ impl Kubelets {
         let Some(worker) = self.workers.get(pod) else { return };
         let node = worker.node;
         if self.registry_for(ctx.store.pods().app(pod)) == Registry::Down {
-            self.nodes[node].pulls.pop_front();
+            self.nodes[node].image_pull_queue.pop_front();
             self.on_pull_failed(pod, ctx);
             return self.start_next_pull(node, ctx);
         }
@@ -83,8 +83,8 @@ impl Kubelets {
     /// Removes a deleted pod from the node's image pull queue.
     pub(super) fn cancel_pull(&mut self, node: NodeId, pod: PodId, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
-        let first = kubelet.pulls.front() == Some(&pod);
-        kubelet.pulls.retain(|other| *other != pod);
+        let first = kubelet.image_pull_queue.front() == Some(&pod);
+        kubelet.image_pull_queue.retain(|other| *other != pod);
         if first {
             self.start_next_pull(node, ctx);
         }
@@ -100,9 +100,9 @@ impl Kubelets {
     fn on_pull_failed(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         ctx.note(Fact::PullFailed { pod });
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        worker.mark = ctx.now;
+        worker.stage_timestamp = ctx.now;
         worker.failed_pulls = worker.failed_pulls.saturating_add(1);
         let at = self.next_pull_retry(pod, ctx);
-        self.enter_stage_until(pod, WorkerStage::Backoff, at, ctx);
+        self.enter_stage_until(pod, PodWorkerStage::Backoff, at, ctx);
     }
 }

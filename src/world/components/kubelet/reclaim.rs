@@ -4,7 +4,7 @@
 
 use super::Kubelets;
 use super::lifecycle::{Kubelet, PLEG_RELIST_PERIOD};
-use super::worker::WorkerStage;
+use super::worker::PodWorkerStage;
 use crate::base::{Span, Time};
 use crate::engine::Dist;
 use crate::world::ids::PodId;
@@ -14,7 +14,7 @@ use crate::world::purpose::Purpose;
 /// Time for the pod worker to reclaim a pod's resources, counted from the PLEG relist that it waits for. Volumes are
 /// unmounted during that wait. Source: `pkg/kubelet/pod_workers.go` (podCache.GetNewerThan), `pkg/kubelet/kubelet.go`
 /// SyncTerminatedPod.
-const WORKER_RECLAIM_TIME: Dist = Dist::Uniform { low: Span::millis(10), high: Span::millis(100) };
+const POD_WORKER_RECLAIM_TIME: Dist = Dist::Uniform { low: Span::millis(10), high: Span::millis(100) };
 /// Time to reclaim a pod's resources in versions where the housekeeping loop does it, volumes and cgroups first.
 /// Source: `pkg/kubelet/kubelet.go` housekeepingPeriod, 2 s.
 const HOUSEKEEPING_RECLAIM_TIME: Dist = Dist::Uniform { low: Span::millis(500), high: Span::secs(3) };
@@ -32,17 +32,17 @@ impl Kubelets {
         let (node, kubelet) = (worker.node, &self.nodes[worker.node]);
         let name = ctx.store.pods().name(pod);
         let (from, by_version) = match kubelet.version_behaviour().worker_reclaims {
-            true => (kubelet.next_relist(ctx.now), WORKER_RECLAIM_TIME),
+            true => (kubelet.next_relist(ctx.now), POD_WORKER_RECLAIM_TIME),
             false => (ctx.now, HOUSEKEEPING_RECLAIM_TIME),
         };
         let (from, lasting) = ctx.spec.timings.reclaim.map_or((from, by_version), |own| (ctx.now, own));
         let lasting = lasting.sample(&mut ctx.draw(Purpose::Reclaim, name, kubelet.random_sample_key(&worker)));
         let mut at = from + lasting;
         // If the Pod object is already removed, nothing waits for the sandbox, which is deleted in any case.
-        if kubelet.version_behaviour().object_awaits_sandbox && !worker.gone {
+        if kubelet.version_behaviour().object_awaits_sandbox && !worker.object_removed {
             at = at.max(sandbox_deletion_seen_at(kubelet, exit, ctx.now));
         }
-        self.enter_stage_until(pod, WorkerStage::Reclaiming, at, ctx);
+        self.enter_stage_until(pod, PodWorkerStage::CleaningUp, at, ctx);
         // Time spent waiting for garbage collection and later relists does not count as container runtime load.
         self.mark_runtime_busy(node, from + lasting, ctx);
     }
@@ -54,11 +54,11 @@ impl Kubelets {
     /// (`podIsFinished`, kubernetes PR 115331).
     pub(super) fn on_resources_reclaimed(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        if worker.gone {
+        if worker.object_removed {
             return self.forget_pod(pod);
         }
         let node = worker.node;
-        worker.enter_stage(WorkerStage::Done);
+        worker.enter_stage(PodWorkerStage::Done);
         match self.nodes[node].version_behaviour().posts_end_at_once {
             true => self.delete_pod_object(node, pod, ctx),
             false => self.schedule_status_sync(node, ctx),

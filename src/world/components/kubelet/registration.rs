@@ -1,7 +1,7 @@
 //! Registration of the Node object and reporting of its Ready condition.
 
 use super::lifecycle::{KubeletFlaw, REGISTER_BACKOFF};
-use super::worker::WorkerStage;
+use super::worker::PodWorkerStage;
 use super::{KubeletEvent, KubeletNotice, Kubelets};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::effects::{Ctx, Notice, Outcome, Reply, ReplyTo};
@@ -10,39 +10,39 @@ use crate::world::purpose::Purpose;
 use crate::world::store::{ApiError, Change, NodeReady, Revision};
 
 /// Request token that identifies a Node registration.
-const TOKEN_REGISTER: u32 = u32::MAX;
-/// Request token that identifies a Node status update. Tokens other than this and `TOKEN_REGISTER` are pod ids.
-pub(super) const TOKEN_NODE_STATUS: u32 = u32::MAX - 1;
+const REGISTER_REQUEST_TOKEN: u32 = u32::MAX;
+/// Request token that identifies a Node status update. Tokens other than this and `REGISTER_REQUEST_TOKEN` are pod ids.
+pub(super) const NODE_STATUS_REQUEST_TOKEN: u32 = u32::MAX - 1;
 
 impl Kubelets {
     /// Tries to register the Node. Failed attempts are retried with backoff.
     pub(super) fn register_node(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
-        // Every attempt would be rejected, so the endless retries are not simulated.
-        if kubelet.flaw == Some(KubeletFlaw::NeverRegisters) {
+        // The API server would reject every registration attempt, so the endless retries are not simulated.
+        if kubelet.injected_fault == Some(KubeletFlaw::NeverRegisters) {
             return;
         }
         kubelet.registering = true;
-        if !kubelet.served {
+        if !kubelet.has_api_access {
             return self.schedule_register_retry(node, ctx);
         }
         let (client, version) = (kubelet.client, kubelet.version);
-        let reply = Reply::Always(ReplyTo::Kubelet { node, token: TOKEN_REGISTER });
+        let reply = Reply::Always(ReplyTo::Kubelet { node, token: REGISTER_REQUEST_TOKEN });
         ctx.write(client, Change::RegisterNode { node, version }, reply);
     }
 
     fn schedule_register_retry(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
-        let (wait, incarnation) = (kubelet.register_wait, kubelet.incarnation);
-        kubelet.register_wait = (wait * 2).min(REGISTER_BACKOFF.1);
+        let (wait, incarnation) = (kubelet.register_backoff, kubelet.incarnation);
+        kubelet.register_backoff = (wait * 2).min(REGISTER_BACKOFF.1);
         ctx.after(wait, Event::Kubelet(KubeletEvent::Registers { node, incarnation }));
     }
 
     /// Handles the API server's response to a request from this kubelet, and schedules a retry if the request failed.
     pub(super) fn on_response(&mut self, node: NodeId, token: u32, result: Outcome, ctx: &mut Ctx<'_>) {
         match token {
-            TOKEN_REGISTER => self.on_register_response(node, result, ctx),
-            TOKEN_NODE_STATUS => {
+            REGISTER_REQUEST_TOKEN => self.on_register_response(node, result, ctx),
+            NODE_STATUS_REQUEST_TOKEN => {
                 if result.is_err() {
                     self.schedule_status_sync(node, ctx);
                 }
@@ -62,7 +62,7 @@ impl Kubelets {
                     | ApiError::Webhook,
                 ) => {
                     if let Some(worker) = self.workers.get_mut(PodId(pod)) {
-                        worker.unposted = true;
+                        worker.status_needs_resend = true;
                     }
                     self.schedule_status_sync(node, ctx);
                 }
@@ -79,7 +79,7 @@ impl Kubelets {
         match result {
             Ok(()) => {
                 let first = !std::mem::replace(&mut kubelet.registered, true);
-                if first && kubelet.served {
+                if first && kubelet.has_api_access {
                     ctx.notify(Notice::Kubelet(KubeletNotice::Pulse(node, true)));
                 }
                 if first {
@@ -95,7 +95,7 @@ impl Kubelets {
 
     pub(super) fn schedule_runtime_ready(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &self.nodes[node];
-        if kubelet.flaw == Some(KubeletFlaw::NeverReady) {
+        if kubelet.injected_fault == Some(KubeletFlaw::NeverReady) {
             return;
         }
         let incarnation = kubelet.incarnation;
@@ -107,33 +107,33 @@ impl Kubelets {
     /// Marks the container runtime ready, and reports the node Ready if the CNI plugin is also configured. Pods that
     /// were waiting for the network then start.
     pub(super) fn on_runtime_ready(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        self.nodes[node].settled = true;
-        if self.cni && !self.nodes[node].configured {
+        self.nodes[node].runtime_ready = true;
+        if self.has_cni_pods && !self.nodes[node].cni_configured {
             return;
         }
-        self.nodes[node].joined = true;
+        self.nodes[node].startup_complete = true;
         self.send_node_status(node, ctx);
-        if std::mem::replace(&mut self.nodes[node].network, true) {
+        if std::mem::replace(&mut self.nodes[node].pod_network_ready, true) {
             return;
         }
-        let waits = |pod: &PodId| self.workers.get(*pod).is_some_and(|worker| worker.stage == WorkerStage::Waiting);
+        let waits = |pod: &PodId| self.workers.get(*pod).is_some_and(|worker| worker.stage == PodWorkerStage::Waiting);
         let waiting: Vec<PodId> = self.nodes[node].pods.iter().copied().filter(waits).collect();
         for pod in waiting {
-            self.enter_stage_for(pod, WorkerStage::Waiting, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
+            self.enter_stage_for(pod, PodWorkerStage::Waiting, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
         }
     }
 
     pub(super) fn send_node_status(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &self.nodes[node];
-        if kubelet.served {
-            let reply = Reply::OnFailure(ReplyTo::Kubelet { node, token: TOKEN_NODE_STATUS });
+        if kubelet.has_api_access {
+            let reply = Reply::OnFailure(ReplyTo::Kubelet { node, token: NODE_STATUS_REQUEST_TOKEN });
             ctx.write(kubelet.client, Change::NodeStatus { node, ready: NodeReady::True }, reply);
         }
     }
 
-    /// Checks the Node object at revision `at`. If it is wrongly not Ready, schedules a status sync to correct it.
-    pub(super) fn on_node_observed(&mut self, node: NodeId, at: Revision, ctx: &mut Ctx<'_>) {
-        if self.is_wrongly_not_ready(node, at, ctx) {
+    /// Checks the Node object at revision `revision`. If it is wrongly not Ready, schedules a status sync to correct it.
+    pub(super) fn on_node_observed(&mut self, node: NodeId, revision: Revision, ctx: &mut Ctx<'_>) {
+        if self.api_wrongly_shows_not_ready(node, revision, ctx) {
             self.schedule_status_sync(node, ctx);
         }
     }
@@ -141,13 +141,14 @@ impl Kubelets {
     /// During a status sync, reports the node Ready if the Node object wrongly says otherwise.
     pub(super) fn reconcile_node_status(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let at = ctx.cursor(self.nodes[node].client);
-        if self.is_wrongly_not_ready(node, at, ctx) {
+        if self.api_wrongly_shows_not_ready(node, at, ctx) {
             self.send_node_status(node, ctx);
         }
     }
 
-    pub(super) fn is_wrongly_not_ready(&self, node: NodeId, at: Revision, ctx: &Ctx<'_>) -> bool {
-        let object = ctx.store.nodes().at(node, at);
-        self.nodes[node].joined && object.is_some_and(|object| object.exists && object.ready != NodeReady::True)
+    pub(super) fn api_wrongly_shows_not_ready(&self, node: NodeId, revision: Revision, ctx: &Ctx<'_>) -> bool {
+        let object = ctx.store.nodes().at(node, revision);
+        self.nodes[node].startup_complete
+            && object.is_some_and(|object| object.exists && object.ready != NodeReady::True)
     }
 }

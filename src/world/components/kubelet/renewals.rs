@@ -14,13 +14,13 @@ impl Kubelets {
     /// Starts the node's periodic Lease renewals, with the first one at `from`.
     pub fn renews(&mut self, node: NodeId, from: Time, ctx: &mut Ctx<'_>) {
         self.renews_no_more(node);
-        let generation = self.nodes[node].renewals;
+        let generation = self.nodes[node].renewal_generation;
         ctx.at(from, Event::Kubelet(KubeletEvent::Renews { node, generation }));
     }
 
     /// Stops the node's periodic Lease renewals.
     pub fn renews_no_more(&mut self, node: NodeId) {
-        self.nodes[node].renewals += 1;
+        self.nodes[node].renewal_generation += 1;
     }
 
     /// Sends one Lease renewal and schedules the next. A real kubelet retries a rejected renewal up to five times
@@ -28,13 +28,13 @@ impl Kubelets {
     /// `apimachinery/lease/controller.go`, `sync`, `retryUpdateLease`.
     pub(super) fn renew_lease(&mut self, node: NodeId, generation: u32, ctx: &mut Ctx<'_>) {
         let kubelet = &self.nodes[node];
-        if kubelet.renewals != generation {
+        if kubelet.renewal_generation != generation {
             return;
         }
         ctx.write(kubelet.client, Change::Renew { node }, Reply::Never);
         // The node status loop has the same period, and reads the current Node from the API server each time.
         // Source: kubelet `pkg/kubelet/kubelet_node_status.go`, `syncNodeStatus`, nodeStatusUpdateFrequency.
-        if self.nodes[node].is_initialized() && self.is_wrongly_not_ready(node, ctx.store.revision(), ctx) {
+        if self.nodes[node].is_initialized() && self.api_wrongly_shows_not_ready(node, ctx.store.revision(), ctx) {
             self.send_node_status(node, ctx);
         }
         let next = ctx.pulses.next(node, ctx.now + Span::nanos(1));

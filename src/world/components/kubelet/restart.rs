@@ -1,7 +1,7 @@
 //! Container exits, restarts and restart backoff (CrashLoopBackOff).
 
 use super::Kubelets;
-use super::worker::{PodWorker, WorkerStage};
+use super::worker::{PodWorker, PodWorkerStage};
 use crate::base::{Span, Time};
 use crate::world::ids::PodId;
 use crate::world::messages::effects::Ctx;
@@ -23,8 +23,8 @@ const WORKER_RETRY_INTERVAL: Span = Span::secs(10);
 impl Kubelets {
     /// Records that the pod's container process has exited without being killed by the kubelet.
     pub fn container_exited(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        let Some(worker) = self.workers.get_mut(pod).filter(|worker| worker.alive) else { return };
-        worker.alive = false;
+        let Some(worker) = self.workers.get_mut(pod).filter(|worker| worker.process_running) else { return };
+        worker.process_running = false;
         ctx.note(Fact::PodExited { pod });
         if self.nodes[worker.node].has_listed_pods() {
             self.advance_after_exit(pod, ctx);
@@ -35,7 +35,7 @@ impl Kubelets {
     /// to run until the next PLEG relist detects the dead sandbox.
     pub fn sandbox_died(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        if worker.stage == WorkerStage::Running && !worker.is_deleted() {
+        if worker.stage == PodWorkerStage::Running && !worker.is_deleted() {
             worker.sandbox_dead = true;
             self.schedule_pleg_check(pod, ctx);
         }
@@ -53,36 +53,38 @@ impl Kubelets {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         let ends = worker.is_deleted();
         match worker.stage {
-            WorkerStage::Running => {
-                worker.mark = ctx.now;
+            PodWorkerStage::Running => {
+                worker.stage_timestamp = ctx.now;
                 let at = self.nodes[worker.node].next_relist(ctx.now);
-                self.enter_stage_until(pod, WorkerStage::Exited, at, ctx);
+                self.enter_stage_until(pod, PodWorkerStage::Exited, at, ctx);
             }
-            WorkerStage::Hook | WorkerStage::Stopping if ends => self.on_container_stopped(pod, ctx),
-            WorkerStage::Hook | WorkerStage::Stopping if worker.sandbox_dead => self.remove_sandbox(pod, ctx),
+            PodWorkerStage::PreStopHook | PodWorkerStage::Stopping if ends => self.on_container_stopped(pod, ctx),
+            PodWorkerStage::PreStopHook | PodWorkerStage::Stopping if worker.sandbox_dead => {
+                self.remove_sandbox(pod, ctx)
+            }
             // The pod sync that stopped the container also restarts it.
-            WorkerStage::Hook | WorkerStage::Stopping => {
-                worker.mark = ctx.now;
+            PodWorkerStage::PreStopHook | PodWorkerStage::Stopping => {
+                worker.stage_timestamp = ctx.now;
                 self.schedule_pleg_check(pod, ctx);
                 self.restart_container(pod, ctx);
             }
-            WorkerStage::Told
-            | WorkerStage::Waiting
-            | WorkerStage::Sandbox
-            | WorkerStage::Pulling
-            | WorkerStage::Starting
-            | WorkerStage::Exited
-            | WorkerStage::Backoff
-            | WorkerStage::Removing
-            | WorkerStage::Reclaiming
-            | WorkerStage::Done => {}
+            PodWorkerStage::DeletionObserved
+            | PodWorkerStage::Waiting
+            | PodWorkerStage::CreatingSandbox
+            | PodWorkerStage::Pulling
+            | PodWorkerStage::Starting
+            | PodWorkerStage::Exited
+            | PodWorkerStage::Backoff
+            | PodWorkerStage::RemovingSandbox
+            | PodWorkerStage::CleaningUp
+            | PodWorkerStage::Done => {}
         }
     }
 
     /// Handles the PLEG relist that detects a container exit: reports the pod not Ready and restarts the container.
     pub(super) fn on_exit_detected(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        (worker.seen, worker.ready) = (false, false);
+        (worker.seen_by_pleg, worker.ready) = (false, false);
         self.send_status_if_changed(pod, ctx);
         self.restart_container(pod, ctx);
     }
@@ -96,11 +98,11 @@ impl Kubelets {
             let ordinal = u64::from(worker.restarts) << 8 | look;
             WORKER_RETRY_INTERVAL + ctx.draw(Purpose::Backoff, name, ordinal).span_below(WORKER_RETRY_INTERVAL / 2)
         });
-        let forgotten = worker.mark.since(worker.backoff_used) > BACKOFF_RESET_AFTER;
-        worker.backoffs = if forgotten { 1 } else { (worker.backoffs + 1).min(MAX_BACKOFF_STEPS) };
-        worker.backoff_used = at;
+        let forgotten = worker.stage_timestamp.since(worker.backoff_used_at) > BACKOFF_RESET_AFTER;
+        worker.backoff_step = if forgotten { 1 } else { (worker.backoff_step + 1).min(MAX_BACKOFF_STEPS) };
+        worker.backoff_used_at = at;
         if at > ctx.now {
-            self.enter_stage_until(pod, WorkerStage::Backoff, at, ctx);
+            self.enter_stage_until(pod, PodWorkerStage::Backoff, at, ctx);
         } else {
             self.start_container(pod, ctx);
         }
@@ -120,12 +122,12 @@ impl Kubelets {
 }
 
 /// Returns when to restart a container that exited at `worker.mark`: at the pod worker's first retry after the backoff
-/// has expired. `wait(n)` is the interval between retry `n` and the next.
+/// has expired. `retry_interval(n)` is the interval between retry `n` and the next.
 fn restart_time(worker: &PodWorker, now: Time, retry_interval: impl Fn(u64) -> Span) -> Time {
-    if worker.backoffs == 0 || worker.mark.since(worker.backoff_used) > BACKOFF_RESET_AFTER {
+    if worker.backoff_step == 0 || worker.stage_timestamp.since(worker.backoff_used_at) > BACKOFF_RESET_AFTER {
         return now;
     }
-    first_retry_after_backoff(worker.backoffs, worker.mark, now, retry_interval)
+    first_retry_after_backoff(worker.backoff_step, worker.stage_timestamp, now, retry_interval)
 }
 
 /// Returns the time of the pod worker's first retry after backoff step `backoffs`, which began at `backoff_start`, has

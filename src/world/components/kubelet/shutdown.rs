@@ -13,10 +13,10 @@ impl Kubelets {
     /// shutdown.
     pub fn shuts_down(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
-        if !kubelet.has_listed_pods() || !kubelet.served {
+        if !kubelet.has_listed_pods() || !kubelet.has_api_access {
             return ctx.notify(Notice::Kubelet(KubeletNotice::Emptied(node)));
         }
-        (kubelet.leaving, kubelet.joined) = (true, false);
+        (kubelet.shutting_down, kubelet.startup_complete) = (true, false);
         let client = kubelet.client;
         ctx.write(client, Change::NodeStatus { node, ready: NodeReady::False }, Reply::Never);
         for pod in self.nodes[node].pods.clone() {
@@ -32,13 +32,13 @@ impl Kubelets {
     /// During graceful node shutdown, lets the machine proceed once no non-critical pod is still running.
     pub(super) fn finish_shutdown_if_drained(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let keeps = |pod: &PodId| self.delays_shutdown(*pod, ctx);
-        if self.nodes[node].leaving && !self.nodes[node].pods.iter().any(keeps) {
+        if self.nodes[node].shutting_down && !self.nodes[node].pods.iter().any(keeps) {
             ctx.notify(Notice::Kubelet(KubeletNotice::Emptied(node)));
         }
     }
 
     fn delays_shutdown(&self, pod: PodId, ctx: &Ctx<'_>) -> bool {
         let is_critical = ctx.spec.apps[ctx.store.pods().app(pod)].critical;
-        !is_critical && self.workers.get(pod).is_some_and(|worker| worker.alive)
+        !is_critical && self.workers.get(pod).is_some_and(|worker| worker.process_running)
     }
 }

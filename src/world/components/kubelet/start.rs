@@ -3,7 +3,7 @@
 //! The order follows `pkg/kubelet/kuberuntime/kuberuntime_manager.go` (SyncPod, startContainer). The sandbox is created
 //! before the image is pulled, so pods queued for an image pull already have their sandboxes.
 
-use super::worker::{PodWorker, WorkerStage};
+use super::worker::{PodWorker, PodWorkerStage};
 use super::{KubeletEvent, KubeletNotice, Kubelets};
 use crate::base::vec_growth::push_growing_in_small_steps;
 use crate::world::ids::{NodeId, PodId, VolumeId};
@@ -20,9 +20,16 @@ impl Kubelets {
         let balancer = ctx.spec.apps[object.app].balancer.as_ref();
         let gated = balancer.is_some_and(|balancer| balancer.readiness_gate) && !object.ready;
         let unhealthy = ctx.store.pod_health(pod) != PodHealth::Ready;
-        self.workers.insert(pod, PodWorker { gated, unhealthy, ..PodWorker::new(node, object, ctx.now) });
+        self.workers.insert(
+            pod,
+            PodWorker {
+                blocked_by_readiness_gate: gated,
+                never_ready: unhealthy,
+                ..PodWorker::new(node, object, ctx.now)
+            },
+        );
         push_growing_in_small_steps(&mut self.nodes[node].pods, pod);
-        self.enter_stage_for(pod, WorkerStage::Waiting, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
+        self.enter_stage_for(pod, PodWorkerStage::Waiting, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
     }
 
     /// Handles a pod that is already terminating when first observed: nothing is started, and the Pod object is removed
@@ -43,7 +50,7 @@ impl Kubelets {
     pub(super) fn create_sandbox(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod) else { return };
         let app = &ctx.spec.apps[ctx.store.pods().app(pod)];
-        if self.nodes[worker.node].leaving || ctx.store.pod_health(pod) == PodHealth::NotStarting {
+        if self.nodes[worker.node].shutting_down || ctx.store.pod_health(pod) == PodHealth::NotStarting {
             return;
         }
         if !self.nodes[worker.node].has_pod_network() && !app.host_network {
@@ -51,7 +58,7 @@ impl Kubelets {
         }
         if !app.host_network && !self.is_cni_available(worker.node, ctx) {
             if let Some(worker) = self.workers.get_mut(pod) {
-                worker.mark = ctx.now;
+                worker.stage_timestamp = ctx.now;
             }
             return;
         }
@@ -62,29 +69,30 @@ impl Kubelets {
         }
         // A local volume's path no longer exists after a disk wipe, so every mount attempt fails (`pkg/volume/local`
         // SetUpAt).
-        if ctx.store.local_volume(pod).is_some_and(|volume| self.nodes[worker.node].wiped >= Some(volume.made)) {
+        if ctx.store.local_volume(pod).is_some_and(|volume| self.nodes[worker.node].disk_wiped_at >= Some(volume.made))
+        {
             return;
         }
         self.send_pod_status(pod, ctx);
-        self.enter_stage_for(pod, WorkerStage::Sandbox, ctx.spec.timings.sandbox, Purpose::Sandbox, ctx);
+        self.enter_stage_for(pod, PodWorkerStage::CreatingSandbox, ctx.spec.timings.sandbox, Purpose::Sandbox, ctx);
     }
 
     /// Resumes the startup of pods that were waiting for `volume` to be attached to the node.
     pub(super) fn on_volume_attached(&mut self, node: NodeId, volume: VolumeId, ctx: &mut Ctx<'_>) {
         let waits = |pod: &PodId| {
-            let waiting = self.workers.get(*pod).is_some_and(|worker| worker.stage == WorkerStage::Waiting);
+            let waiting = self.workers.get(*pod).is_some_and(|worker| worker.stage == PodWorkerStage::Waiting);
             waiting && ctx.store.volume_of(*pod) == Some(volume)
         };
         let waiting: Vec<PodId> = self.nodes[node].pods.iter().copied().filter(waits).collect();
         for pod in waiting {
-            self.enter_stage_for(pod, WorkerStage::Waiting, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
+            self.enter_stage_for(pod, PodWorkerStage::Waiting, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
         }
     }
 
     /// Records that the sandbox exists and the pod has an IP address, then proceeds to the image pull.
     pub(super) fn on_sandbox_created(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        worker.sandbox = true;
+        worker.has_sandbox = true;
         ctx.notify(Notice::Kubelet(KubeletNotice::SandboxReady(pod)));
         self.ensure_image(pod, ctx);
     }
@@ -93,7 +101,7 @@ impl Kubelets {
     pub(super) fn start_container(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.enter_stage_for(
             pod,
-            WorkerStage::Starting,
+            PodWorkerStage::Starting,
             ctx.spec.timings.container_start,
             Purpose::ContainerStart,
             ctx,
@@ -103,9 +111,9 @@ impl Kubelets {
     /// Records that the container is running. The kubelet detects this at the next PLEG relist.
     pub(super) fn on_container_started(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        worker.enter_stage(WorkerStage::Running);
-        (worker.alive, worker.seen, worker.ready) = (true, false, false);
-        worker.started = ctx.now;
+        worker.enter_stage(PodWorkerStage::Running);
+        (worker.process_running, worker.seen_by_pleg, worker.ready) = (true, false, false);
+        worker.started_at = ctx.now;
         worker.cancel_events();
         ctx.note(if worker.restarts > 0 { Fact::PodRestarted { pod } } else { Fact::PodStarted { pod } });
         ctx.notify(Notice::Kubelet(KubeletNotice::ContainerStarted(pod)));

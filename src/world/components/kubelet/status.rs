@@ -1,8 +1,8 @@
 //! Pod status updates to the API server: sent immediately on a change, and retried in the status manager's periodic
 //! sync.
 
-use super::registration::TOKEN_NODE_STATUS;
-use super::worker::WorkerStage;
+use super::registration::NODE_STATUS_REQUEST_TOKEN;
+use super::worker::PodWorkerStage;
 use super::{KubeletEvent, Kubelets};
 use crate::base::Id;
 use crate::world::ids::{NodeId, PodId, VolumeId};
@@ -14,15 +14,15 @@ impl Kubelets {
     /// Handles a PLEG relist that finds the pod's container started or exited, and reports the new status.
     pub(super) fn on_pleg_relist(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        if worker.sandbox_dead && worker.stage == WorkerStage::Running {
+        if worker.sandbox_dead && worker.stage == PodWorkerStage::Running {
             return self.replace_sandbox(pod, ctx);
         }
-        if !worker.alive {
-            (worker.seen, worker.ready) = (false, false);
+        if !worker.process_running {
+            (worker.seen_by_pleg, worker.ready) = (false, false);
             return self.send_status_if_changed(pod, ctx);
         }
-        if worker.stage == WorkerStage::Running && !worker.seen {
-            (worker.seen, worker.ran) = (true, true);
+        if worker.stage == PodWorkerStage::Running && !worker.seen_by_pleg {
+            (worker.seen_by_pleg, worker.reached_running) = (true, true);
             self.begin_probes(pod, ctx);
             self.send_status_if_changed(pod, ctx);
         }
@@ -31,19 +31,19 @@ impl Kubelets {
     /// Sends the pod's status if it differs from the last one sent (the status manager's immediate channel,
     /// `pkg/kubelet/status/status_manager.go`).
     pub(super) fn send_status_if_changed(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        if self.workers.get(pod).is_some_and(|worker| worker.posted != worker.status_to_report()) {
+        if self.workers.get(pod).is_some_and(|worker| worker.last_sent_status != worker.status_to_report()) {
             self.send_pod_status(pod, ctx);
         }
     }
 
     /// Sends the pod's status to the API server, or marks it as pending if API writes currently fail.
     pub(super) fn send_pod_status(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        let Some(worker) = self.workers.get_mut(pod).filter(|worker| !worker.gone) else { return };
+        let Some(worker) = self.workers.get_mut(pod).filter(|worker| !worker.object_removed) else { return };
         let (node, (phase, ready)) = (worker.node, worker.status_to_report());
-        worker.posted = (phase, ready);
-        worker.echoed = false;
-        worker.unposted = !self.nodes[node].served;
-        if !worker.unposted {
+        worker.last_sent_status = (phase, ready);
+        worker.status_confirmed = false;
+        worker.status_needs_resend = !self.nodes[node].has_api_access;
+        if !worker.status_needs_resend {
             let reply = Reply::OnFailure(ReplyTo::Kubelet { node, token: pod.0 });
             ctx.write(self.nodes[node].client, Change::PodStatus { pod, phase, ready }, reply);
         }
@@ -51,7 +51,7 @@ impl Kubelets {
 
     /// Removes the Pod object by deleting it with a grace period of 0.
     pub(super) fn delete_pod_object(&mut self, node: NodeId, pod: PodId, ctx: &mut Ctx<'_>) {
-        if !self.nodes[node].served {
+        if !self.nodes[node].has_api_access {
             return self.schedule_status_sync(node, ctx);
         }
         let reply = Reply::OnFailure(ReplyTo::Kubelet { node, token: pod.0 });
@@ -63,17 +63,17 @@ impl Kubelets {
     /// status manager).
     pub(super) fn check_observed_status(&mut self, pod: PodId, object: &PodObject, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod).filter(|_| !object.gone) else { return };
-        if worker.gated && object.ready {
+        if worker.blocked_by_readiness_gate && object.ready {
             return self.on_readiness_gate_met(pod, object, ctx);
         }
-        if (object.phase, object.ready) != worker.posted {
-            if worker.echoed {
+        if (object.phase, object.ready) != worker.last_sent_status {
+            if worker.status_confirmed {
                 self.schedule_status_sync(worker.node, ctx);
             }
-        } else if !worker.echoed
+        } else if !worker.status_confirmed
             && let Some(worker) = self.workers.get_mut(pod)
         {
-            worker.echoed = true;
+            worker.status_confirmed = true;
             self.workers.compact_if_idle(pod, &ctx.spec.apps[object.app], ctx.now);
         }
     }
@@ -81,7 +81,8 @@ impl Kubelets {
     /// Records that the pod's readiness gate has been satisfied and the Pod object is now Ready.
     fn on_readiness_gate_met(&mut self, pod: PodId, object: &PodObject, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        (worker.gated, worker.posted, worker.echoed) = (false, (object.phase, object.ready), true);
+        (worker.blocked_by_readiness_gate, worker.last_sent_status, worker.status_confirmed) =
+            (false, (object.phase, object.ready), true);
         self.send_status_if_changed(pod, ctx);
         self.workers.compact_if_idle(pod, &ctx.spec.apps[object.app], ctx.now);
     }
@@ -90,7 +91,10 @@ impl Kubelets {
     /// the API server.
     pub(super) fn schedule_status_sync(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
-        if kubelet.is_initialized() && kubelet.served && !std::mem::replace(&mut kubelet.tick_due, true) {
+        if kubelet.is_initialized()
+            && kubelet.has_api_access
+            && !std::mem::replace(&mut kubelet.status_sync_scheduled, true)
+        {
             let (at, incarnation) = (kubelet.next_status_sync(ctx.now), kubelet.incarnation);
             ctx.at(at, Event::Kubelet(KubeletEvent::StatusTick { node, incarnation }));
         }
@@ -107,7 +111,7 @@ impl Kubelets {
             object.attached == Some(node) && object.mounted && !in_use()
         };
         for volume in volumes.filter(is_left).collect::<Vec<_>>() {
-            let reply = Reply::OnFailure(ReplyTo::Kubelet { node, token: TOKEN_NODE_STATUS });
+            let reply = Reply::OnFailure(ReplyTo::Kubelet { node, token: NODE_STATUS_REQUEST_TOKEN });
             ctx.write(self.nodes[node].client, Change::UnmountVolume { volume }, reply);
         }
     }
@@ -115,8 +119,8 @@ impl Kubelets {
     /// Runs the status manager's periodic sync: sends statuses that the API server lacks, and removes the Pod objects
     /// of fully terminated pods.
     pub(super) fn sync_statuses(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        self.nodes[node].tick_due = false;
-        if !self.nodes[node].served {
+        self.nodes[node].status_sync_scheduled = false;
+        if !self.nodes[node].has_api_access {
             return;
         }
         self.reconcile_node_status(node, ctx);
@@ -127,13 +131,12 @@ impl Kubelets {
         let at = ctx.cursor(self.nodes[node].client);
         for pod in self.nodes[node].pods.clone() {
             let Some(worker) = self.workers.get(pod) else { continue };
-            let differs =
-                ctx.store.pods().at(pod, at).is_some_and(|object| {
-                    !object.gone && worker.echoed && (object.phase, object.ready) != worker.posted
-                });
-            if worker.stage == WorkerStage::Done {
+            let differs = ctx.store.pods().at(pod, at).is_some_and(|object| {
+                !object.gone && worker.status_confirmed && (object.phase, object.ready) != worker.last_sent_status
+            });
+            if worker.stage == PodWorkerStage::Done {
                 self.delete_pod_object(node, pod, ctx);
-            } else if worker.unposted || differs {
+            } else if worker.status_needs_resend || differs {
                 self.send_pod_status(pod, ctx);
             }
         }

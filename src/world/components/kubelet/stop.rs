@@ -3,7 +3,7 @@
 //! Source: `pkg/kubelet/kuberuntime/kuberuntime_container.go` (killContainer), `pkg/kubelet/status/status_manager.go`.
 
 use super::runtime::CONTAINER_KILL_TIME;
-use super::worker::WorkerStage;
+use super::worker::PodWorkerStage;
 use super::{KubeletNotice, Kubelets};
 use crate::base::{Span, Time};
 use crate::engine::Dist;
@@ -19,7 +19,7 @@ use crate::world::store::PodObject;
 const MIN_SIGTERM_GRACE: Span = Span::secs(2);
 /// Effective grace period of a pod whose grace period is zero.
 /// Source: `pkg/kubelet/pod_workers.go` calculateEffectiveGracePeriod.
-const ZERO_GRACE_OVERRIDE: Span = Span::secs(1);
+const EFFECTIVE_ZERO_GRACE_PERIOD: Span = Span::secs(1);
 /// Time for the container runtime to start the process of an exec preStop hook. Estimate.
 const HOOK_START_DELAY: Dist = Dist::Uniform { low: Span::millis(30), high: Span::millis(150) };
 /// Delay from a process's exit until the runtime reports the container as exited: containerd first has the shim delete
@@ -41,17 +41,22 @@ impl Kubelets {
         let (node, stage) = (worker.node, worker.stage);
         match stage {
             // Nothing has been created for the pod yet.
-            WorkerStage::Waiting => self.finish_unstarted_pod(pod, ctx),
-            WorkerStage::Sandbox | WorkerStage::Starting => self.remove_sandbox(pod, ctx),
-            WorkerStage::Pulling => {
+            PodWorkerStage::Waiting => self.finish_unstarted_pod(pod, ctx),
+            PodWorkerStage::CreatingSandbox | PodWorkerStage::Starting => self.remove_sandbox(pod, ctx),
+            PodWorkerStage::Pulling => {
                 self.remove_sandbox(pod, ctx);
                 self.cancel_pull(node, pod, ctx);
             }
-            WorkerStage::Running | WorkerStage::Exited | WorkerStage::Backoff => self.schedule_termination(pod, ctx),
+            PodWorkerStage::Running | PodWorkerStage::Exited | PodWorkerStage::Backoff => {
+                self.schedule_termination(pod, ctx)
+            }
             // The container is already stopping for a restart, such as after a probe failure. It will not be restarted
             // now.
-            WorkerStage::Hook | WorkerStage::Stopping => self.stop_non_readiness_probes(pod, ctx),
-            WorkerStage::Told | WorkerStage::Removing | WorkerStage::Reclaiming | WorkerStage::Done => {}
+            PodWorkerStage::PreStopHook | PodWorkerStage::Stopping => self.stop_non_readiness_probes(pod, ctx),
+            PodWorkerStage::DeletionObserved
+            | PodWorkerStage::RemovingSandbox
+            | PodWorkerStage::CleaningUp
+            | PodWorkerStage::Done => {}
         }
     }
 
@@ -60,10 +65,10 @@ impl Kubelets {
     /// normal deletion or, up to 1.21, with the minimum grace period and no preStop hook.
     pub(super) fn on_pod_object_removed(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        if worker.gone {
+        if worker.object_removed {
             return;
         }
-        worker.gone = true;
+        worker.object_removed = true;
         let (node, stage) = (worker.node, worker.stage);
         if ctx.store.volume_of(pod).is_some() {
             self.schedule_status_sync(node, ctx);
@@ -73,20 +78,22 @@ impl Kubelets {
         if !keeps {
             worker.set_grace_period(Span::ZERO);
         } else if !worker.deleting {
-            worker.set_grace_period(ctx.spec.apps[ctx.store.pods().app(pod)].grace.max(ZERO_GRACE_OVERRIDE));
+            worker.set_grace_period(ctx.spec.apps[ctx.store.pods().app(pod)].grace.max(EFFECTIVE_ZERO_GRACE_PERIOD));
         }
         match stage {
-            WorkerStage::Hook | WorkerStage::Stopping if keeps => {}
-            WorkerStage::Waiting | WorkerStage::Done => self.forget_pod(pod),
-            WorkerStage::Sandbox | WorkerStage::Starting => self.remove_sandbox(pod, ctx),
-            WorkerStage::Pulling => {
+            PodWorkerStage::PreStopHook | PodWorkerStage::Stopping if keeps => {}
+            PodWorkerStage::Waiting | PodWorkerStage::Done => self.forget_pod(pod),
+            PodWorkerStage::CreatingSandbox | PodWorkerStage::Starting => self.remove_sandbox(pod, ctx),
+            PodWorkerStage::Pulling => {
                 self.remove_sandbox(pod, ctx);
                 self.cancel_pull(node, pod, ctx);
             }
-            WorkerStage::Running | WorkerStage::Exited | WorkerStage::Backoff => self.schedule_termination(pod, ctx),
-            WorkerStage::Hook => self.send_sigterm(pod, MIN_SIGTERM_GRACE, ctx),
-            WorkerStage::Stopping => self.shorten_grace_period(pod, Span::ZERO, ctx),
-            WorkerStage::Told | WorkerStage::Removing | WorkerStage::Reclaiming => {}
+            PodWorkerStage::Running | PodWorkerStage::Exited | PodWorkerStage::Backoff => {
+                self.schedule_termination(pod, ctx)
+            }
+            PodWorkerStage::PreStopHook => self.send_sigterm(pod, MIN_SIGTERM_GRACE, ctx),
+            PodWorkerStage::Stopping => self.shorten_grace_period(pod, Span::ZERO, ctx),
+            PodWorkerStage::DeletionObserved | PodWorkerStage::RemovingSandbox | PodWorkerStage::CleaningUp => {}
         }
     }
 
@@ -94,56 +101,62 @@ impl Kubelets {
     /// kubelet version supports it or the Pod object was removed by force.
     fn shorten_grace_period(&mut self, pod: PodId, grace: Span, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        let heard = worker.gone
-            || worker.stage == WorkerStage::Told
+        let heard = worker.object_removed
+            || worker.stage == PodWorkerStage::DeletionObserved
             || self.nodes[worker.node].version_behaviour().shortens_grace_under_way;
         if !heard {
             return;
         }
         worker.set_grace_period(grace);
         match worker.stage {
-            WorkerStage::Hook => {
-                let at = (worker.mark + self.pre_stop_duration(pod, ctx)).min(ctx.now + grace);
-                self.enter_stage_until(pod, WorkerStage::Hook, at, ctx);
+            PodWorkerStage::PreStopHook => {
+                let at = (worker.stage_timestamp + self.pre_stop_duration(pod, ctx)).min(ctx.now + grace);
+                self.enter_stage_until(pod, PodWorkerStage::PreStopHook, at, ctx);
             }
-            WorkerStage::Stopping => {
-                let at = worker.mark.min(ctx.now + grace.max(MIN_SIGTERM_GRACE));
-                worker.mark = at;
-                self.enter_stage_until(pod, WorkerStage::Stopping, at, ctx);
+            PodWorkerStage::Stopping => {
+                let at = worker.stage_timestamp.min(ctx.now + grace.max(MIN_SIGTERM_GRACE));
+                worker.stage_timestamp = at;
+                self.enter_stage_until(pod, PodWorkerStage::Stopping, at, ctx);
             }
-            WorkerStage::Waiting
-            | WorkerStage::Sandbox
-            | WorkerStage::Pulling
-            | WorkerStage::Starting
-            | WorkerStage::Running
-            | WorkerStage::Exited
-            | WorkerStage::Backoff
-            | WorkerStage::Told
-            | WorkerStage::Removing
-            | WorkerStage::Reclaiming
-            | WorkerStage::Done => {}
+            PodWorkerStage::Waiting
+            | PodWorkerStage::CreatingSandbox
+            | PodWorkerStage::Pulling
+            | PodWorkerStage::Starting
+            | PodWorkerStage::Running
+            | PodWorkerStage::Exited
+            | PodWorkerStage::Backoff
+            | PodWorkerStage::DeletionObserved
+            | PodWorkerStage::RemovingSandbox
+            | PodWorkerStage::CleaningUp
+            | PodWorkerStage::Done => {}
         }
     }
 
     /// Schedules the pod worker to begin terminating the pod, and stops its liveness and startup probes.
     pub(super) fn schedule_termination(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        self.enter_stage_for(pod, WorkerStage::Told, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
+        self.enter_stage_for(
+            pod,
+            PodWorkerStage::DeletionObserved,
+            ctx.spec.timings.pod_worker,
+            Purpose::PodWorker,
+            ctx,
+        );
         self.stop_non_readiness_probes(pod, ctx);
     }
 
     /// Begins stopping the container: runs the preStop hook if there is one, and otherwise sends SIGTERM.
     pub(super) fn begin_container_stop(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        if !worker.alive {
+        if !worker.process_running {
             return self.remove_sandbox(pod, ctx);
         }
-        worker.mark = ctx.now;
+        worker.stage_timestamp = ctx.now;
         let grace = worker.grace_period();
         let hook = self.pre_stop_duration(pod, ctx);
         if hook.is_zero() || grace.is_zero() {
             return self.send_sigterm(pod, grace.max(MIN_SIGTERM_GRACE), ctx);
         }
-        self.enter_stage_until(pod, WorkerStage::Hook, ctx.now + hook.min(grace), ctx);
+        self.enter_stage_until(pod, PodWorkerStage::PreStopHook, ctx.now + hook.min(grace), ctx);
         if ctx.spec.apps[ctx.store.pods().app(pod)].unready_at_stop {
             self.serving_changed(pod, ctx);
         }
@@ -164,7 +177,7 @@ impl Kubelets {
     /// to whole seconds, is deducted from the grace period.
     pub(super) fn on_pre_stop_finished(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod) else { return };
-        let used = ctx.now.since(worker.mark);
+        let used = ctx.now.since(worker.stage_timestamp);
         let used = Span::secs(used.as_nanos() / Span::secs(1).as_nanos());
         self.send_sigterm(pod, worker.grace_period().saturating_sub(used).max(MIN_SIGTERM_GRACE), ctx);
     }
@@ -172,12 +185,12 @@ impl Kubelets {
     /// Sends SIGTERM to the container and schedules SIGKILL for after the remaining grace period `remaining_grace`.
     fn send_sigterm(&mut self, pod: PodId, remaining_grace: Span, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        worker.mark = ctx.now + remaining_grace;
+        worker.stage_timestamp = ctx.now + remaining_grace;
         let node = worker.node;
         ctx.note(Fact::PodTerminating { pod });
         ctx.notify(Notice::Kubelet(KubeletNotice::Sigterm(pod)));
         self.mark_runtime_busy(node, ctx.now + CONTAINER_KILL_TIME, ctx);
-        self.enter_stage_until(pod, WorkerStage::Stopping, ctx.now + remaining_grace, ctx);
+        self.enter_stage_until(pod, PodWorkerStage::Stopping, ctx.now + remaining_grace, ctx);
         if ctx.store.layout().network.is_unready_in_lameduck(ctx.store.pods().app(pod)) {
             self.serving_changed(pod, ctx);
         }
@@ -186,7 +199,7 @@ impl Kubelets {
     /// Sends SIGKILL because the grace period has expired.
     pub(super) fn on_grace_period_expired(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        worker.alive = false;
+        worker.process_running = false;
         ctx.note(Fact::PodKilled { pod });
         ctx.notify(Notice::Kubelet(KubeletNotice::Sigkill(pod)));
         self.advance_after_exit(pod, ctx);
@@ -200,18 +213,18 @@ impl Kubelets {
         let name = ctx.store.pods().name(pod);
         let lasting = EXIT_REPORT_DELAY.sample(&mut ctx.draw(Purpose::ExitReport, name, ordinal));
         if let Some(worker) = self.workers.get_mut(pod) {
-            worker.mark = ctx.now + lasting;
+            worker.stage_timestamp = ctx.now + lasting;
         }
     }
 
     /// Begins removing the sandbox of a pod that has no running container.
     pub(super) fn remove_sandbox(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         if let Some(worker) = self.workers.get_mut(pod) {
-            worker.mark = Time::NEVER;
+            worker.stage_timestamp = Time::NEVER;
         }
         self.enter_stage_for(
             pod,
-            WorkerStage::Removing,
+            PodWorkerStage::RemovingSandbox,
             ctx.spec.timings.sandbox_removal,
             Purpose::SandboxRemoval,
             ctx,
@@ -225,13 +238,13 @@ impl Kubelets {
     /// queries the runtime directly and reports immediately (SyncTerminatingPod, kubernetes PR 115331).
     pub(super) fn on_sandbox_removed(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        if std::mem::take(&mut worker.sandbox) {
+        if std::mem::take(&mut worker.has_sandbox) {
             ctx.notify(Notice::Kubelet(KubeletNotice::SandboxRemoved(pod)));
             ctx.note(Fact::PodSilent { pod });
         }
-        let exit = worker.mark;
+        let exit = worker.stage_timestamp;
         if std::mem::take(&mut worker.sandbox_dead) && !worker.is_deleted() {
-            (worker.seen, worker.ready) = (false, false);
+            (worker.seen_by_pleg, worker.ready) = (false, false);
             worker.restarts = worker.restarts.saturating_add(1);
             return self.create_sandbox(pod, ctx);
         }
@@ -247,7 +260,7 @@ impl Kubelets {
     /// Finishes a deleted pod for which nothing was created, and removes its Pod object immediately.
     pub(super) fn finish_unstarted_pod(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        worker.enter_stage(WorkerStage::Done);
+        worker.enter_stage(PodWorkerStage::Done);
         let node = worker.node;
         self.delete_pod_object(node, pod, ctx);
     }

@@ -5,35 +5,35 @@ use crate::base::{Span, Time};
 use crate::world::ids::NodeId;
 use crate::world::store::{Phase, PodObject};
 
-/// The lifecycle stage of a pod worker. `PodWorker::alive` and `PodWorker::sandbox` track separately whether the
+/// The lifecycle stage of a pod worker. `PodWorker::process_running` and `PodWorker::has_sandbox` track separately whether the
 /// container process and the sandbox exist.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum WorkerStage {
+pub(super) enum PodWorkerStage {
     /// The kubelet has observed the pod but has not begun to create its sandbox.
     Waiting,
     /// The pod sandbox is being created.
-    Sandbox,
+    CreatingSandbox,
     /// The image is being pulled, or the pull is queued.
     Pulling,
     /// The container is being created.
     Starting,
     /// The container has been started.
     Running,
-    /// The container has exited, but the kubelet has not detected it yet. `PodWorker::mark` is the exit time.
+    /// The container has exited, but the kubelet has not detected it yet. `PodWorker::stage_timestamp` is the exit time.
     Exited,
-    /// The container restart or image pull is in backoff. `PodWorker::mark` is the time of the exit or failed pull.
+    /// The container restart or image pull is in backoff. `PodWorker::stage_timestamp` is the time of the exit or failed pull.
     Backoff,
     /// The kubelet has observed the pod's deletion, and the pod worker is about to stop the container.
-    Told,
-    /// The preStop hook is running. `PodWorker::mark` is its start time.
-    Hook,
-    /// SIGTERM has been sent. `PodWorker::mark` is when SIGKILL is due.
+    DeletionObserved,
+    /// The preStop hook is running. `PodWorker::stage_timestamp` is its start time.
+    PreStopHook,
+    /// SIGTERM has been sent. `PodWorker::stage_timestamp` is when SIGKILL is due.
     Stopping,
-    /// No container is running, and the sandbox is being removed. `PodWorker::mark` is when the runtime reports the
+    /// No container is running, and the sandbox is being removed. `PodWorker::stage_timestamp` is when the runtime reports the
     /// container's exit, or `Time::NEVER` if no report is pending.
-    Removing,
+    RemovingSandbox,
     /// The sandbox is gone, and volumes and dead containers are being cleaned up.
-    Reclaiming,
+    CleaningUp,
     /// Cleanup is complete; only the Pod object remains to be removed.
     Done,
 }
@@ -41,7 +41,6 @@ pub(super) enum WorkerStage {
 /// The kubelet's state for one pod. At most 104 bytes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct PodWorker {
-    /// The node that runs the pod.
     pub(super) node: NodeId,
     /// Incremented when the pod worker changes `WorkerStage`, so that events scheduled for an earlier one are ignored.
     pub(super) generation: u32,
@@ -50,59 +49,57 @@ pub(super) struct PodWorker {
     /// Grace period of the termination in progress, in milliseconds.
     pub(super) grace_ms: u32,
     /// When the current kubelet process first handled the pod. Probe timers start at this time.
-    pub(super) added: Time,
+    pub(super) added_at: Time,
     /// When the container was last started.
-    pub(super) started: Time,
+    pub(super) started_at: Time,
     /// A timestamp whose meaning depends on the stage; see the variants of `WorkerStage`.
-    pub(super) mark: Time,
+    pub(super) stage_timestamp: Time,
     /// When the restart backoff was last applied. Used to decide whether the backoff has expired.
-    pub(super) backoff_used: Time,
+    pub(super) backoff_used_at: Time,
     /// State of the startup probe until it has passed, and of the readiness probe after that.
     pub(super) readiness: ProbeState,
     pub(super) liveness: ProbeState,
     /// Current restart backoff step: the delay is the initial backoff times `2^(backoffs - 1)`. 0 before the first
     /// failure.
-    pub(super) backoffs: u8,
-    /// Number of failed image pulls.
+    pub(super) backoff_step: u8,
     pub(super) failed_pulls: u8,
-    /// The container's restart count.
     pub(super) restarts: u16,
-    pub(super) stage: WorkerStage,
+    pub(super) stage: PodWorkerStage,
     /// The pod phase and readiness last sent to the API server. Initially the values read from the Pod object.
-    pub(super) posted: (Phase, bool),
+    pub(super) last_sent_status: (Phase, bool),
     /// Whether the last status update did not reach the API server and must be sent again.
-    pub(super) unposted: bool,
+    pub(super) status_needs_resend: bool,
     /// Whether the watch has confirmed the last status update.
-    pub(super) echoed: bool,
+    pub(super) status_confirmed: bool,
     /// Whether the container process is running.
-    pub(super) alive: bool,
+    pub(super) process_running: bool,
     /// Whether the pod sandbox exists.
-    pub(super) sandbox: bool,
+    pub(super) has_sandbox: bool,
     /// Whether a PLEG relist has observed the container running.
-    pub(super) seen: bool,
+    pub(super) seen_by_pleg: bool,
     /// Whether the startup probe has passed. Also true if there is no startup probe.
-    pub(super) passed: bool,
+    pub(super) startup_passed: bool,
     /// Whether the kubelet considers the container ready.
     pub(super) ready: bool,
     /// Whether the pod has reached the Running phase. It never returns to Pending.
-    pub(super) ran: bool,
+    pub(super) reached_running: bool,
     /// Whether the kubelet has observed the pod's `deletionTimestamp`.
     pub(super) deleting: bool,
     /// Whether the kubelet has observed that the Pod object was removed.
-    pub(super) gone: bool,
+    pub(super) object_removed: bool,
     /// Whether the sandbox has died. It is recreated after the container has stopped.
     pub(super) sandbox_dead: bool,
     /// Whether a readiness gate is keeping the pod from being Ready.
-    pub(super) gated: bool,
+    pub(super) blocked_by_readiness_gate: bool,
     /// Whether the scenario specifies that this pod never becomes Ready.
-    pub(super) unhealthy: bool,
+    pub(super) never_ready: bool,
 }
 
 impl PodWorker {
     /// Creates the worker for a pod that the kubelet has just observed.
     pub(super) fn new(node: NodeId, object: &PodObject, now: Time) -> PodWorker {
         let (posted, ran) = ((object.phase, object.ready), object.phase == Phase::Running);
-        PodWorker { posted, ran, ..PodWorker::not_started(node, now) }
+        PodWorker { last_sent_status: posted, reached_running: ran, ..PodWorker::not_started(node, now) }
     }
 
     const fn not_started(node: NodeId, now: Time) -> PodWorker {
@@ -111,66 +108,70 @@ impl PodWorker {
             generation: 0,
             probe_generation: 0,
             grace_ms: 0,
-            added: now,
-            started: now,
-            mark: now,
-            backoff_used: Time::ZERO,
+            added_at: now,
+            started_at: now,
+            stage_timestamp: now,
+            backoff_used_at: Time::ZERO,
             readiness: ProbeState::idle(),
             liveness: ProbeState::idle(),
-            backoffs: 0,
+            backoff_step: 0,
             failed_pulls: 0,
             restarts: 0,
-            stage: WorkerStage::Waiting,
-            posted: (Phase::Pending, false),
-            unposted: false,
-            echoed: true,
-            alive: false,
-            sandbox: false,
-            seen: false,
-            passed: false,
+            stage: PodWorkerStage::Waiting,
+            last_sent_status: (Phase::Pending, false),
+            status_needs_resend: false,
+            status_confirmed: true,
+            process_running: false,
+            has_sandbox: false,
+            seen_by_pleg: false,
+            startup_passed: false,
             ready: false,
-            ran: false,
+            reached_running: false,
             deleting: false,
-            gone: false,
+            object_removed: false,
             sandbox_dead: false,
-            gated: false,
-            unhealthy: false,
+            blocked_by_readiness_gate: false,
+            never_ready: false,
         }
     }
 
     /// Creates the worker for a pod that has been running and Ready since long before the run began.
     pub(super) const fn ready_since_before_run(node: NodeId) -> PodWorker {
         PodWorker {
-            stage: WorkerStage::Running,
-            posted: (Phase::Running, true),
+            stage: PodWorkerStage::Running,
+            last_sent_status: (Phase::Running, true),
             readiness: ProbeState::succeeding(),
             liveness: ProbeState::succeeding(),
-            alive: true,
-            sandbox: true,
-            seen: true,
-            passed: true,
+            process_running: true,
+            has_sandbox: true,
+            seen_by_pleg: true,
+            startup_passed: true,
             ready: true,
-            ran: true,
+            reached_running: true,
             ..PodWorker::not_started(node, Time::ZERO)
         }
     }
 
     /// Returns the pod phase and readiness that the kubelet should report to the API server.
     pub(super) fn status_to_report(&self) -> (Phase, bool) {
-        let phase = if self.ran { Phase::Running } else { Phase::Pending };
-        match self.ready && self.seen && !self.is_replacing_sandbox() && !self.unhealthy {
-            true if self.gated => (Phase::Gated, false),
+        let phase = if self.reached_running { Phase::Running } else { Phase::Pending };
+        match self.ready && self.seen_by_pleg && !self.is_replacing_sandbox() && !self.never_ready {
+            true if self.blocked_by_readiness_gate => (Phase::Gated, false),
             ready => (phase, ready),
         }
     }
     /// Whether the pod is being stopped because its sandbox died. Without a sandbox the pod has no IP address, so it is
     /// not an endpoint. Source: `pkg/kubelet/kubelet_pods.go`, generateAPIPodStatus.
     fn is_replacing_sandbox(&self) -> bool {
-        self.sandbox_dead && matches!(self.stage, WorkerStage::Hook | WorkerStage::Stopping | WorkerStage::Removing)
+        self.sandbox_dead
+            && matches!(
+                self.stage,
+                PodWorkerStage::PreStopHook | PodWorkerStage::Stopping | PodWorkerStage::RemovingSandbox
+            )
     }
     /// Whether the pod is being deleted or its Pod object is already removed.
     pub(super) fn is_deleted(&self) -> bool {
-        self.deleting || self.gone
+        self.deleting || self.object_removed
     }
     /// Returns the grace period of the termination in progress.
     pub(super) fn grace_period(&self) -> Span {
@@ -181,15 +182,15 @@ impl PodWorker {
         self.grace_ms = grace.as_millis_u32();
     }
     /// Moves to `stage` and invalidates any pending stage event. Returns the generation for the next stage event.
-    pub(super) fn enter_stage(&mut self, stage: WorkerStage) -> u32 {
+    pub(super) fn enter_stage(&mut self, stage: PodWorkerStage) -> u32 {
         self.stage = stage;
         self.generation = self.generation.wrapping_add(1);
         self.generation
     }
     /// If the container is running normally, resets the fields that only matter during termination or backoff.
     pub(super) fn reset_stop_state(&mut self) {
-        if self.stage == WorkerStage::Running && !self.is_deleted() {
-            (self.mark, self.grace_ms) = (Time::ZERO, 0);
+        if self.stage == PodWorkerStage::Running && !self.is_deleted() {
+            (self.stage_timestamp, self.grace_ms) = (Time::ZERO, 0);
         }
     }
     /// Invalidates all pending stage and probe events of this pod worker.

@@ -13,33 +13,33 @@ use crate::world::spec::AppSpec;
 #[derive(Clone, Debug, Default)]
 pub(super) struct PodWorkers {
     /// Encoded storage location of each pod's worker; see [`WorkerLocation`].
-    places: IdVec<PodId, u32>,
-    busy: Pool<PodWorker>,
-    resting: Pool<CompactWorker>,
+    locations: IdVec<PodId, u32>,
+    full: Pool<PodWorker>,
+    compact: Pool<CompactPodWorker>,
     /// Pods whose worker is idle and stored compactly. Kept as a set because a relist checks this for every pod on a
     /// node.
-    at_rest: IdSet<PodId>,
+    compact_pods: IdSet<PodId>,
     /// Disables compaction of idle workers. Tests use this to check that compaction does not change results.
-    restless: bool,
+    compaction_disabled: bool,
 }
 
 /// Where a pod's worker is stored: nowhere, or at an index among the full (`busy`) or compact (`resting`) workers.
 #[derive(Clone, Copy, Debug)]
-enum WorkerLocation {
-    Nowhere,
-    Busy(u32),
-    Resting(u32),
+enum PodWorkerLocation {
+    Absent,
+    Full(u32),
+    Compact(u32),
 }
 
-/// Value in `PodWorkers::places` for a pod that has no worker.
+/// Value in `PodWorkers::locations` for a pod that has no worker.
 const NO_WORKER: u32 = u32::MAX;
-/// Bit in a `PodWorkers::places` entry that marks the worker as idle and stored in compact form.
-const COMPACT_BIT: u32 = 1 << 31;
+/// Bit in a `PodWorkers::locations` entry that marks the worker as idle and stored in compact form.
+const COMPACT_WORKER_BIT: u32 = 1 << 31;
 
 /// Compact form (16 bytes) of an idle pod worker.
 #[derive(Clone, Copy, Debug)]
-struct CompactWorker {
-    added: Time,
+struct CompactPodWorker {
+    added_at: Time,
     node: NodeId,
     generation: u16,
     probe_generation: u16,
@@ -50,104 +50,103 @@ impl PodWorkers {
     #[inline(always)]
     pub(super) fn get(&self, pod: PodId) -> Option<PodWorker> {
         match self.location(pod) {
-            WorkerLocation::Nowhere => None,
-            WorkerLocation::Busy(place) => Some(self.busy[place].clone()),
-            WorkerLocation::Resting(place) => Some(self.resting[place].expand()),
+            PodWorkerLocation::Absent => None,
+            PodWorkerLocation::Full(place) => Some(self.full[place].clone()),
+            PodWorkerLocation::Compact(place) => Some(self.compact[place].expand()),
         }
     }
 
     pub(super) fn contains(&self, pod: PodId) -> bool {
-        !matches!(self.location(pod), WorkerLocation::Nowhere)
+        !matches!(self.location(pod), PodWorkerLocation::Absent)
     }
 
     /// Whether the pod's worker is idle and stored in compact form.
     pub(super) fn is_compact(&self, pod: PodId) -> bool {
-        self.at_rest.contains(pod)
+        self.compact_pods.contains(pod)
     }
 
     /// Returns the pod's worker for modification, expanding it from the compact form if necessary.
     #[inline]
     pub(super) fn get_mut(&mut self, pod: PodId) -> Option<&mut PodWorker> {
         let place = match self.location(pod) {
-            WorkerLocation::Nowhere => return None,
-            WorkerLocation::Busy(place) => place,
-            WorkerLocation::Resting(place) => self.expand_compact_worker(pod, place),
+            PodWorkerLocation::Absent => return None,
+            PodWorkerLocation::Full(place) => place,
+            PodWorkerLocation::Compact(place) => self.expand_compact_worker(pod, place),
         };
-        Some(&mut self.busy[place])
+        Some(&mut self.full[place])
     }
 
     /// Expands the compact worker at `compact_index` into a full one, and returns its index in the `busy` pool.
     #[inline(never)]
     fn expand_compact_worker(&mut self, pod: PodId, compact_index: u32) -> u32 {
-        self.resting.free(compact_index);
-        self.at_rest.set_membership(pod, false);
-        self.places[pod] = self.busy.put(self.resting[compact_index].expand());
-        self.places[pod]
+        self.compact.free(compact_index);
+        self.compact_pods.set_membership(pod, false);
+        self.locations[pod] = self.full.put(self.compact[compact_index].expand());
+        self.locations[pod]
     }
 
     /// Adds the worker of a pod that has none.
     pub(super) fn insert(&mut self, pod: PodId, worker: PodWorker) {
         debug_assert!(!self.contains(pod), "the simulated kubelet started a second pod worker for the same pod");
-        *self.places.entry(pod, NO_WORKER) = self.busy.put(worker);
+        *self.locations.entry(pod, NO_WORKER) = self.full.put(worker);
     }
 
-    /// Removes the pod's worker, if it has one.
     pub(super) fn remove(&mut self, pod: PodId) {
         match self.location(pod) {
-            WorkerLocation::Nowhere => return,
-            WorkerLocation::Busy(place) => self.busy.free(place),
-            WorkerLocation::Resting(place) => self.resting.free(place),
+            PodWorkerLocation::Absent => return,
+            PodWorkerLocation::Full(place) => self.full.free(place),
+            PodWorkerLocation::Compact(place) => self.compact.free(place),
         }
-        self.places[pod] = NO_WORKER;
-        self.at_rest.set_membership(pod, false);
+        self.locations[pod] = NO_WORKER;
+        self.compact_pods.set_membership(pod, false);
     }
 
     /// Stores the pod's worker in compact form if it is idle and no information would be lost. `app` is the pod's
     /// workload.
     pub(super) fn compact_if_idle(&mut self, pod: PodId, app: &AppSpec, now: Time) {
-        let WorkerLocation::Busy(place) = self.location(pod) else { return };
-        if self.restless {
+        let PodWorkerLocation::Full(place) = self.location(pod) else { return };
+        if self.compaction_disabled {
             return;
         }
-        if let Some(resting) = CompactWorker::try_compact(&self.busy[place], app, now) {
-            self.busy.free(place);
-            self.places[pod] = COMPACT_BIT | self.resting.put(resting);
-            self.at_rest.set_membership(pod, true);
+        if let Some(resting) = CompactPodWorker::try_compact(&self.full[place], app, now) {
+            self.full.free(place);
+            self.locations[pod] = COMPACT_WORKER_BIT | self.compact.put(resting);
+            self.compact_pods.set_membership(pod, true);
         }
     }
 
     /// Expands all compact workers and disables further compaction.
     #[cfg(test)]
     pub(super) fn disable_compaction(&mut self) {
-        self.restless = true;
-        self.places.ids().for_each(|pod| _ = self.get_mut(pod));
+        self.compaction_disabled = true;
+        self.locations.ids().for_each(|pod| _ = self.get_mut(pod));
     }
 
     #[inline(always)]
-    fn location(&self, pod: PodId) -> WorkerLocation {
-        match self.places.get(pod).copied().unwrap_or(NO_WORKER) {
-            NO_WORKER => WorkerLocation::Nowhere,
-            place if place & COMPACT_BIT == 0 => WorkerLocation::Busy(place),
-            place => WorkerLocation::Resting(place & !COMPACT_BIT),
+    fn location(&self, pod: PodId) -> PodWorkerLocation {
+        match self.locations.get(pod).copied().unwrap_or(NO_WORKER) {
+            NO_WORKER => PodWorkerLocation::Absent,
+            place if place & COMPACT_WORKER_BIT == 0 => PodWorkerLocation::Full(place),
+            place => PodWorkerLocation::Compact(place & !COMPACT_WORKER_BIT),
         }
     }
 }
 
-impl CompactWorker {
+impl CompactPodWorker {
     /// Returns the compact form of `worker`, or `None` if that would lose relevant state.
-    fn try_compact(worker: &PodWorker, app: &AppSpec, now: Time) -> Option<CompactWorker> {
+    fn try_compact(worker: &PodWorker, app: &AppSpec, now: Time) -> Option<CompactPodWorker> {
         let mut calm = worker.clone();
         calm.reset_stop_state();
         // The container's start time only matters until the initial delays of its probes have passed.
         let delays = [app.startup, app.readiness, app.liveness].into_iter().flatten().map(|probe| probe.initial_delay);
-        if worker.started + delays.max().unwrap_or(Span::ZERO) <= now {
-            calm.started = Time::ZERO;
+        if worker.started_at + delays.max().unwrap_or(Span::ZERO) <= now {
+            calm.started_at = Time::ZERO;
         }
-        calm.readiness = drop_surplus_successes(worker.readiness, app.readiness.map(|probe| probe.successes), now);
+        calm.readiness = normalize_success_count(worker.readiness, app.readiness.map(|probe| probe.successes), now);
         // The number of past liveness successes has no effect on when the probe reaches its failure threshold.
-        calm.liveness = drop_surplus_successes(worker.liveness, app.liveness.map(|_| 0), now);
-        let resting = CompactWorker {
-            added: worker.added,
+        calm.liveness = normalize_success_count(worker.liveness, app.liveness.map(|_| 0), now);
+        let resting = CompactPodWorker {
+            added_at: worker.added_at,
             node: worker.node,
             generation: u16::try_from(worker.generation).ok()?,
             probe_generation: u16::try_from(worker.probe_generation).ok()?,
@@ -158,7 +157,7 @@ impl CompactWorker {
     #[inline(always)]
     fn expand(self) -> PodWorker {
         PodWorker {
-            added: self.added,
+            added_at: self.added_at,
             generation: u32::from(self.generation),
             probe_generation: u32::from(self.probe_generation),
             ..PodWorker::ready_since_before_run(self.node)
@@ -168,7 +167,7 @@ impl CompactWorker {
 
 /// Normalizes a probe to `ProbeState::succeeding()` if it has reached its success threshold or if the workload has no
 /// such probe (`success_threshold` is `None`). In both cases the exact count no longer matters.
-fn drop_surplus_successes(probe: ProbeState, success_threshold: Option<u32>, now: Time) -> ProbeState {
+fn normalize_success_count(probe: ProbeState, success_threshold: Option<u32>, now: Time) -> ProbeState {
     match success_threshold {
         Some(success_threshold) if !probe.is_stably_succeeding(success_threshold, now) => probe,
         Some(_) | None => ProbeState::succeeding(),
@@ -180,11 +179,11 @@ mod tests {
     use super::*;
     use crate::world::testkit::small_spec;
 
-    const POD: PodId = PodId(3);
+    const TEST_POD_ID: PodId = PodId(3);
 
     #[test]
     fn a_compact_worker_stays_within_its_size_limit() {
-        assert_eq!(size_of::<CompactWorker>(), 16);
+        assert_eq!(size_of::<CompactPodWorker>(), 16);
     }
 
     #[test]
@@ -192,19 +191,19 @@ mod tests {
         let spec = small_spec();
         let (app, now) = (&spec.apps[crate::world::ids::AppId(0)], Time::ZERO + Span::secs(9));
         let mut workers = PodWorkers::default();
-        let worker = PodWorker { added: now, generation: 7, ..PodWorker::ready_since_before_run(NodeId(5)) };
-        workers.insert(POD, PodWorker { started: now, ..worker.clone() });
+        let worker = PodWorker { added_at: now, generation: 7, ..PodWorker::ready_since_before_run(NodeId(5)) };
+        workers.insert(TEST_POD_ID, PodWorker { started_at: now, ..worker.clone() });
         let before = Some(worker);
-        workers.compact_if_idle(POD, app, now);
-        assert!(workers.get(POD) == before && workers.get(PodId(0)).is_none());
-        assert_eq!((workers.busy.len(), workers.resting.len()), (1, 1));
-        if let Some(worker) = workers.get_mut(POD) {
+        workers.compact_if_idle(TEST_POD_ID, app, now);
+        assert!(workers.get(TEST_POD_ID) == before && workers.get(PodId(0)).is_none());
+        assert_eq!((workers.full.len(), workers.compact.len()), (1, 1));
+        if let Some(worker) = workers.get_mut(TEST_POD_ID) {
             worker.restarts = 1;
         }
-        workers.compact_if_idle(POD, app, now);
-        assert_eq!(workers.get(POD).map(|worker| worker.restarts), Some(1), "what is not kept does not rest");
-        workers.remove(POD);
-        assert!(workers.get(POD).is_none());
+        workers.compact_if_idle(TEST_POD_ID, app, now);
+        assert_eq!(workers.get(TEST_POD_ID).map(|worker| worker.restarts), Some(1), "what is not kept does not rest");
+        workers.remove(TEST_POD_ID);
+        assert!(workers.get(TEST_POD_ID).is_none());
     }
 
     #[test]
@@ -212,8 +211,9 @@ mod tests {
         let spec = small_spec();
         let app = &spec.apps[crate::world::ids::AppId(0)];
         let mut workers = PodWorkers::default();
-        workers.insert(POD, PodWorker { echoed: false, ..PodWorker::ready_since_before_run(NodeId(5)) });
-        workers.compact_if_idle(POD, app, Time::ZERO);
-        assert!(workers.resting.is_empty());
+        workers
+            .insert(TEST_POD_ID, PodWorker { status_confirmed: false, ..PodWorker::ready_since_before_run(NodeId(5)) });
+        workers.compact_if_idle(TEST_POD_ID, app, Time::ZERO);
+        assert!(workers.compact.is_empty());
     }
 }

@@ -1,6 +1,6 @@
 //! One replicated application: combines its members or volumes and its leader into what clients and the API see.
 
-use super::leader::{ElectionInputs, Leadership};
+use super::leader::{ElectionInputs, LeadershipState};
 use super::members::{Member, Members};
 use super::volumes::ReplicatedVolumes;
 use super::{QuorumCount, RandomSampler};
@@ -10,37 +10,36 @@ use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::Fact;
 use crate::world::spec::{OperatorPdb, ReplicatedApp, ServiceRole};
 use crate::world::store::ApplicationStatus;
-use crate::world::tables::access::AppAvailability;
+use crate::world::tables::app_availability::AppAvailability;
 
-/// Where an application's data is.
+/// Where a replicated application stores its data: with its member pods, or in volumes on the nodes.
 #[derive(Clone, Debug)]
 enum DataPlacement {
-    /// With the members, wherever their pods run.
+    /// The data belongs to the application's members, wherever their pods run.
     Members(Members),
-    /// On the nodes.
+    /// The data is in replicated volumes that stay on the nodes' disks.
     Volumes(ReplicatedVolumes),
 }
 
-/// The state of one replicated application.
 #[derive(Clone, Debug)]
 pub(crate) struct ApplicationState {
     data: DataPlacement,
-    leadership: Leadership,
-    /// The latest leader, which keeps its role label while there is none.
-    labelled: Option<PodId>,
-    /// The quorum as last reported. `None` until the application first has one: an application that is broken from the
-    /// start says nothing about the upgrade.
+    leadership: LeadershipState,
+    /// The most recent leader pod. It keeps its leader label while the application has no leader.
+    labelled_leader: Option<PodId>,
+    /// The most recently reported quorum count. `None` until the application first reaches quorum, because an
+    /// application that is broken from the start says nothing about the upgrade.
     quorum: Option<QuorumCount>,
-    /// Since when requests cannot be served.
+    /// When the application became unable to serve requests. `None` while it is available.
     unavailable_since: Option<Time>,
     has_been_available: bool,
-    /// Terminating pods that put off their shutdown until the application can do without them.
+    /// Terminating pods that delay their shutdown until the application can tolerate losing them.
     waiting_to_stop: Vec<PodId>,
     sampler: RandomSampler,
 }
 
 impl ApplicationState {
-    /// Creates the state at the start of a run. Call [`ApplicationState::update_and_release_pods`] next.
+    /// Creates the state at the start of a run. Call [`ApplicationState::update_and_take_pods_to_stop`] next.
     pub(super) fn new(application: &ReplicatedApp, ctx: &mut Ctx<'_>) -> ApplicationState {
         let mut sampler = RandomSampler::new("replication", &ctx.spec.apps[application.app].name);
         let data = match &application.node_storage {
@@ -53,8 +52,8 @@ impl ApplicationState {
         }
         ApplicationState {
             data,
-            leadership: labelled.map_or(Leadership::Vacant, Leadership::Led),
-            labelled,
+            leadership: labelled.map_or(LeadershipState::Vacant, LeadershipState::Leader),
+            labelled_leader: labelled,
             quorum: None,
             unavailable_since: None,
             has_been_available: false,
@@ -70,14 +69,14 @@ impl ApplicationState {
         }
     }
 
-    /// Records that a pod is to get SIGTERM. [`ApplicationState::update_and_release_pods`] returns it once its process
-    /// may react.
+    /// Records that a pod is due to get SIGTERM. [`ApplicationState::update_and_take_pods_to_stop`] returns the pod once its
+    /// process may begin to shut down.
     pub(crate) fn request_stop(&mut self, pod: PodId) {
         self.waiting_to_stop.push(pod);
     }
 
-    /// Follows every change since the last call. Returns the pods whose processes now get SIGTERM.
-    pub(crate) fn update_and_release_pods(
+    /// Updates the application for all changes since the last call. Returns the pods whose processes now get SIGTERM.
+    pub(crate) fn update_and_take_pods_to_stop(
         &mut self,
         application: &ReplicatedApp,
         has_api: bool,
@@ -85,21 +84,21 @@ impl ApplicationState {
     ) -> Vec<PodId> {
         let (quorum, lagging) = match &mut self.data {
             DataPlacement::Members(members) => {
-                members.update(application, &mut self.sampler, ctx);
+                members.refresh_member_processes(application, &mut self.sampler, ctx);
                 (members.tightest_quorum(application, |_| true), members.ready_but_lagging_count(application, ctx))
             }
             DataPlacement::Volumes(volumes) => {
-                volumes.update(application, &mut self.sampler, ctx);
+                volumes.update_copy_states(application, &mut self.sampler, ctx);
                 (volumes.worst_volume_quorum(application), 0)
             }
         };
         let is_reported =
-            |quorum: &QuorumCount| self.quorum.map_or(quorum.spare_count() >= 0, |known| known != *quorum);
+            |quorum: &QuorumCount| self.quorum.map_or(quorum.tolerable_failures() >= 0, |known| known != *quorum);
         if let Some(QuorumCount { up, needed }) = quorum.filter(is_reported) {
             self.quorum = quorum;
             ctx.note(Fact::AppQuorumIs { app: application.app, up, needed, lagging });
         }
-        let stopped = self.release_pods_for_sigterm(application, ctx);
+        let stopped = self.take_pods_ready_for_sigterm(application, ctx);
         self.update_leader(application, has_api, ctx);
         let is_available = self.is_available(application, quorum);
         self.has_been_available |= is_available;
@@ -108,11 +107,11 @@ impl ApplicationState {
         stopped
     }
 
-    fn release_pods_for_sigterm(&mut self, application: &ReplicatedApp, ctx: &Ctx<'_>) -> Vec<PodId> {
+    fn take_pods_ready_for_sigterm(&mut self, application: &ReplicatedApp, ctx: &Ctx<'_>) -> Vec<PodId> {
         let mut released = Vec::new();
         for pod in std::mem::take(&mut self.waiting_to_stop) {
             let stays = |member: &Member| !member.is_stopping();
-            if application.waits_to_stop && !self.can_spare_pod(pod, application, stays, ctx) {
+            if application.delays_shutdown_until_safe && !self.can_spare_pod(pod, application, stays, ctx) {
                 self.waiting_to_stop.push(pod);
                 continue;
             }
@@ -125,7 +124,7 @@ impl ApplicationState {
     }
 
     /// Whether the quorum holds without `pod` and without the members for which `stays_up` is false. Also true if
-    /// waiting cannot help, because the pod is not a member or the application can never spare one.
+    /// waiting cannot help, because the pod is not a member or the application cannot tolerate losing any member.
     pub(super) fn can_spare_pod(
         &self,
         pod: PodId,
@@ -135,16 +134,21 @@ impl ApplicationState {
     ) -> bool {
         let Some(members) = self.members().filter(|members| members.find(pod).is_some()) else { return true };
         let quorum = members.tightest_quorum(application, |member| member.pod() != Some(pod) && stays_up(member));
-        quorum.is_none_or(|quorum| quorum.spare_count() >= 0) || application.tolerated_failures(ctx.spec) == Some(0)
+        quorum.is_none_or(|quorum| quorum.tolerable_failures() >= 0)
+            || application.tolerated_failures(ctx.spec) == Some(0)
     }
 
     fn update_leader(&mut self, application: &ReplicatedApp, has_api: bool, ctx: &mut Ctx<'_>) {
         let (Some(spec), DataPlacement::Members(members)) = (&application.leader, &self.data) else { return };
         let before = self.leadership.leader();
-        self.leadership.update(ElectionInputs { application, spec, members, has_api }, &mut self.sampler, ctx);
+        self.leadership.apply_due_transitions(
+            ElectionInputs { application, spec, members, can_reach_api: has_api },
+            &mut self.sampler,
+            ctx,
+        );
         let leader = self.leadership.leader();
         if leader != before {
-            self.labelled = leader.or(self.labelled);
+            self.labelled_leader = leader.or(self.labelled_leader);
             ctx.note(Fact::AppLeaderIs { app: application.app, leader });
         }
     }
@@ -155,18 +159,21 @@ impl ApplicationState {
             .members()
             .is_none_or(|members| application.members.iter().any(|app| members.running_pods_of(*app).next().is_some()));
         let is_led = application.leader.is_none() || self.leadership.leader().is_some();
-        let accepts_writes = is_led && quorum.is_none_or(|quorum| quorum.spare_count() >= 0);
+        let accepts_writes = is_led && quorum.is_none_or(|quorum| quorum.tolerable_failures() >= 0);
         is_running && (accepts_writes || application.service_role() == ServiceRole::Followers)
     }
 
-    /// How the pods of `app`, one of the application's workloads, treat requests now.
-    pub(crate) fn client_access(&self, application: &ReplicatedApp, app: AppId, now: Time) -> AppAvailability {
-        let retries = !application.client_retry.is_zero();
+    /// Returns which pods of `app`, one of the application's workloads, can currently serve requests.
+    pub(crate) fn app_availability(&self, application: &ReplicatedApp, app: AppId, now: Time) -> AppAvailability {
+        let retries = !application.client_retry_period.is_zero();
         let members = self.members().filter(|_| retries).into_iter();
         AppAvailability {
-            is_unavailable: self.unavailable_since.is_some_and(|since| since + application.client_retry <= now),
-            only: self.leadership.leader().filter(|_| !retries && application.service_role() == ServiceRole::Leader),
-            direct: members.flat_map(|members| members.running_pods_of(app)).collect(),
+            is_unavailable: self.unavailable_since.is_some_and(|since| since + application.client_retry_period <= now),
+            only_serving_pod: self
+                .leadership
+                .leader()
+                .filter(|_| !retries && application.service_role() == ServiceRole::Leader),
+            failover_pods: members.flat_map(|members| members.running_pods_of(app)).collect(),
         }
     }
 
@@ -176,7 +183,7 @@ impl ApplicationState {
         let mut selected = match (&self.data, application.pdb) {
             (DataPlacement::Volumes(volumes), _) => volumes.pdb_decisions(&pods, application, ctx),
             (DataPlacement::Members(members), OperatorPdb::ByRole) => {
-                members.pdb_decisions_by_role(&pods, self.labelled, ctx)
+                members.pdb_decisions_by_role(&pods, self.labelled_leader, ctx)
             }
             (DataPlacement::Members(members), OperatorPdb::UntilInSync) => {
                 members.pdb_decisions_by_sync_state(&pods, application, ctx)
@@ -184,16 +191,17 @@ impl ApplicationState {
             (DataPlacement::Members(_), OperatorPdb::None | OperatorPdb::PerNode(_)) => Vec::new(),
         };
         selected.sort_unstable();
-        ApplicationStatus { leader: self.labelled, selected }
+        ApplicationStatus { leader: self.labelled_leader, pdb_decisions: selected }
     }
 
-    /// The next time at which the state changes by itself.
+    /// When the application next changes without an external event: data catches up, a leader takes over or clients
+    /// stop retrying.
     pub(super) fn next_change_at(&self, application: &ReplicatedApp, now: Time) -> Option<Time> {
         let data = match &self.data {
             DataPlacement::Members(members) => members.next_in_sync_at(),
             DataPlacement::Volumes(volumes) => volumes.next_change_at(now),
         };
-        let clients_give_up = self.unavailable_since.map(|since| since + application.client_retry);
+        let clients_give_up = self.unavailable_since.map(|since| since + application.client_retry_period);
         [data, self.leadership.transition_ends_at(), clients_give_up].into_iter().flatten().filter(|at| *at > now).min()
     }
 }

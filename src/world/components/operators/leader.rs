@@ -7,10 +7,10 @@ use crate::world::ids::PodId;
 use crate::world::messages::effects::Ctx;
 use crate::world::spec::{LeaderSpec, PodHealth, ReplicatedApp, Switchover};
 
-/// Who leads an application, or how far the change to a new leader has got.
+/// Which pod leads a replicated application, or the progress of a change to a new leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Leadership {
-    Led(PodId),
+pub(super) enum LeadershipState {
+    Leader(PodId),
     /// No member can take over, or there is no majority to elect one.
     Vacant,
     /// The leader has stepped down in favour of `successor`, which takes over at `until`.
@@ -24,71 +24,83 @@ pub(super) enum Leadership {
     },
 }
 
-/// What a change of leader depends on.
+/// The inputs that decide when a replicated application changes its leader, and to which member.
 #[derive(Clone, Copy)]
 pub(super) struct ElectionInputs<'a> {
     pub(super) application: &'a ReplicatedApp,
     pub(super) spec: &'a LeaderSpec,
     pub(super) members: &'a Members,
     /// Whether the operator can reach the Kubernetes API, where it sees cordons.
-    pub(super) has_api: bool,
+    pub(super) can_reach_api: bool,
 }
 
-impl Leadership {
+impl LeadershipState {
     pub(super) fn leader(self) -> Option<PodId> {
         match self {
-            Leadership::Led(pod) => Some(pod),
-            Leadership::Vacant | Leadership::Switching { .. } | Leadership::Electing { .. } => None,
+            LeadershipState::Leader(pod) => Some(pod),
+            LeadershipState::Vacant | LeadershipState::Switching { .. } | LeadershipState::Electing { .. } => None,
         }
     }
 
-    /// When the change of leader that is under way completes.
+    /// When the leader change in progress completes.
     pub(super) fn transition_ends_at(self) -> Option<Time> {
         match self {
-            Leadership::Switching { until, .. } | Leadership::Electing { until } => Some(until),
-            Leadership::Led(_) | Leadership::Vacant => None,
+            LeadershipState::Switching { until, .. } | LeadershipState::Electing { until } => Some(until),
+            LeadershipState::Leader(_) | LeadershipState::Vacant => None,
         }
     }
 
-    /// Makes every transition that is due now.
-    pub(super) fn update(&mut self, electorate: ElectionInputs<'_>, sampler: &mut RandomSampler, ctx: &Ctx<'_>) {
+    /// Applies every leadership state transition that is due now.
+    pub(super) fn apply_due_transitions(
+        &mut self,
+        inputs: ElectionInputs<'_>,
+        sampler: &mut RandomSampler,
+        ctx: &Ctx<'_>,
+    ) {
         loop {
-            let next = self.next_state(electorate, sampler, ctx);
+            let next = self.next_state(inputs, sampler, ctx);
             if std::mem::replace(self, next) == next {
                 return;
             }
         }
     }
 
-    fn next_state(self, electorate: ElectionInputs<'_>, sampler: &mut RandomSampler, ctx: &Ctx<'_>) -> Leadership {
-        let ElectionInputs { application, spec, members, .. } = electorate;
-        if members.voter_count(application, |_| true).is_some_and(|votes| votes.spare_count() < 0) {
-            return Leadership::Vacant;
+    fn next_state(self, inputs: ElectionInputs<'_>, sampler: &mut RandomSampler, ctx: &Ctx<'_>) -> LeadershipState {
+        let ElectionInputs { application, spec, members, .. } = inputs;
+        if members.voter_count(application, |_| true).is_some_and(|votes| votes.tolerable_failures() < 0) {
+            return LeadershipState::Vacant;
         }
         let candidates: Vec<PodId> = members.leader_candidates().collect();
         match self {
-            Leadership::Led(leader) if members.find(leader).is_none() => Leadership::Vacant,
-            Leadership::Led(leader) => match sampler.choose(&electorate.successors(leader, ctx), ctx) {
-                Some(successor) => {
-                    Leadership::Switching { successor, until: ctx.now + sampler.duration(&spec.switchover_time, ctx) }
-                }
+            LeadershipState::Leader(leader) if members.find(leader).is_none() => LeadershipState::Vacant,
+            LeadershipState::Leader(leader) => match sampler.choose(&inputs.successors(leader, ctx), ctx) {
+                Some(successor) => LeadershipState::Switching {
+                    successor,
+                    until: ctx.now + sampler.sample_duration(&spec.switchover_time, ctx),
+                },
                 None => self,
             },
-            Leadership::Vacant | Leadership::Electing { .. } if candidates.is_empty() => Leadership::Vacant,
-            Leadership::Vacant => {
-                let wait = if members.len() == 1 { Span::ZERO } else { sampler.duration(&spec.failover_time, ctx) };
-                Leadership::Electing { until: ctx.now + wait }
+            LeadershipState::Vacant | LeadershipState::Electing { .. } if candidates.is_empty() => {
+                LeadershipState::Vacant
             }
-            Leadership::Switching { successor, .. } if !candidates.contains(&successor) => Leadership::Vacant,
-            Leadership::Switching { until, .. } | Leadership::Electing { until } if ctx.now < until => self,
-            Leadership::Switching { successor, .. } => Leadership::Led(successor),
-            Leadership::Electing { .. } => sampler.choose(&candidates, ctx).map_or(Leadership::Vacant, Leadership::Led),
+            LeadershipState::Vacant => {
+                let wait =
+                    if members.len() == 1 { Span::ZERO } else { sampler.sample_duration(&spec.failover_time, ctx) };
+                LeadershipState::Electing { until: ctx.now + wait }
+            }
+            LeadershipState::Switching { successor, .. } if !candidates.contains(&successor) => LeadershipState::Vacant,
+            LeadershipState::Switching { until, .. } | LeadershipState::Electing { until } if ctx.now < until => self,
+            LeadershipState::Switching { successor, .. } => LeadershipState::Leader(successor),
+            LeadershipState::Electing { .. } => {
+                sampler.choose(&candidates, ctx).map_or(LeadershipState::Vacant, LeadershipState::Leader)
+            }
         }
     }
 }
 
 impl ElectionInputs<'_> {
-    /// The members that `leader` would hand over to now. Empty if it has no reason to, or must wait.
+    /// The members that `leader` could hand leadership to now. Empty if no switchover is needed, or if it must be
+    /// postponed.
     fn successors(self, leader: PodId, ctx: &Ctx<'_>) -> Vec<PodId> {
         let node_of = |pod: PodId| ctx.store.pods().now(pod).node;
         let is_cordoned = |pod: PodId| node_of(pod).is_some_and(|node| ctx.store.nodes().now(node).unschedulable);
@@ -97,7 +109,7 @@ impl ElectionInputs<'_> {
                 self.members.leader_candidates().collect()
             }
             Switchover::OnCordon
-                if self.has_api && is_cordoned(leader) && self.are_followers_ready_or_stuck(leader, ctx) =>
+                if self.can_reach_api && is_cordoned(leader) && self.are_followers_ready_or_stuck(leader, ctx) =>
             {
                 let is_eligible = |pod: &PodId| !is_cordoned(*pod) && ctx.store.pods().now(*pod).is_healthy();
                 self.members.leader_candidates().filter(is_eligible).collect()

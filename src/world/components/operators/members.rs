@@ -17,22 +17,21 @@ use crate::world::store::PdbDecision;
 /// `pkg/specs/poddisruptionbudget.go`.
 const FOLLOWER_PDB_MIN_MEMBERS: usize = 3;
 
-/// One place in an application's membership. It outlives the pods that fill it.
+/// One membership slot of a replicated application. It persists when its pod is replaced.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Member {
     app: AppId,
     holds_data: bool,
-    votes: bool,
+    is_voter: bool,
     /// The node that the member runs on, or last ran on.
     node: Option<NodeId>,
     process: Option<MemberProcess>,
 }
 
-/// The running process of a member.
 #[derive(Clone, Copy, Debug)]
 struct MemberProcess {
     pod: PodId,
-    /// When the process will have caught up. `None` once it has.
+    /// When the member's data will be in sync. `None` once it is.
     in_sync_at: Option<Time>,
     /// Whether the pod has been Ready since the process started.
     has_been_ready: bool,
@@ -50,8 +49,8 @@ impl Member {
         self.process.is_some_and(|process| process.in_sync_at.is_none())
     }
 
-    /// Whether the member counts towards a majority that guards the data. Such members catch up quickly, so a probe
-    /// that has not passed yet is the better evidence of how long one takes to rejoin.
+    /// Whether the member is in sync and its pod has been Ready, so that it counts towards the voter majority. Voters
+    /// catch up quickly, so the readiness probe is the better estimate of how long rejoining takes.
     fn has_rejoined(&self) -> bool {
         self.is_in_sync() && self.process.is_some_and(|process| process.has_been_ready)
     }
@@ -61,7 +60,6 @@ impl Member {
     }
 }
 
-/// All members of one application.
 #[derive(Clone, Debug)]
 pub(super) struct Members(Vec<Member>);
 
@@ -70,7 +68,7 @@ impl Members {
     pub(super) fn new(application: &ReplicatedApp, ctx: &Ctx<'_>) -> Members {
         let of_workload = |app: AppId| {
             let (holds_data, votes) = (application.members.contains(&app), application.voters.contains(&app));
-            let member = Member { app, holds_data, votes, node: None, process: None };
+            let member = Member { app, holds_data, is_voter: votes, node: None, process: None };
             std::iter::repeat_n(member, ctx.spec.apps[app].replicas as usize)
         };
         Members(application.workloads().flat_map(of_workload).collect())
@@ -80,17 +78,14 @@ impl Members {
         self.0.len()
     }
 
-    /// The member whose process runs in this pod.
     pub(super) fn find(&self, pod: PodId) -> Option<&Member> {
         self.0.iter().find(|member| member.pod() == Some(pod))
     }
 
-    /// The pods of a workload whose processes are up.
     pub(super) fn running_pods_of(&self, app: AppId) -> impl Iterator<Item = PodId> {
         self.0.iter().filter(move |member| member.app == app).filter_map(Member::pod)
     }
 
-    /// The pods that could become the leader.
     pub(super) fn leader_candidates(&self) -> impl Iterator<Item = PodId> {
         self.0.iter().filter(|it| it.holds_data && it.is_in_sync() && !it.is_stopping()).filter_map(Member::pod)
     }
@@ -104,13 +99,18 @@ impl Members {
         processes.filter(|process| process.pod == pod).for_each(|process| process.is_stopping = true);
     }
 
-    /// When the next member will have caught up.
+    /// The earliest time at which a lagging member will be in sync.
     pub(super) fn next_in_sync_at(&self) -> Option<Time> {
         self.0.iter().filter_map(|member| member.process?.in_sync_at).min()
     }
 
-    /// Follows the processes that have stopped, started or caught up.
-    pub(super) fn update(&mut self, application: &ReplicatedApp, sampler: &mut RandomSampler, ctx: &mut Ctx<'_>) {
+    /// Updates the members for processes that have stopped, started or caught up.
+    pub(super) fn refresh_member_processes(
+        &mut self,
+        application: &ReplicatedApp,
+        sampler: &mut RandomSampler,
+        ctx: &mut Ctx<'_>,
+    ) {
         for member in &mut self.0 {
             member.process.take_if(|process| !is_serving_peers(process.pod, ctx));
         }
@@ -127,7 +127,8 @@ impl Members {
         }
     }
 
-    /// Makes a new process a member, unless its workload already has all its members, as during a rolling update.
+    /// Registers the pod's process as a member, unless its workload has no vacant member slot, as during a rolling
+    /// update.
     fn add_member_process(
         &mut self,
         pod: PodId,
@@ -140,10 +141,11 @@ impl Members {
         let first = self.0.iter().position(|member| member.app == object.app);
         let by_ordinal = first.zip(ctx.store.index_of(pod)).map(|(first, ordinal)| first + ordinal as usize);
         let Some(at) = by_ordinal.into_iter().chain(0..self.0.len()).find(is_vacant) else { return };
-        // If no member is in sync, nothing was written in this member's absence.
+        // If no data-holding member is in sync, no writes were accepted while this member was down, so it need not
+        // catch up.
         let has_source = self.0.iter().any(|member| member.holds_data && member.is_in_sync());
         let is_behind = ctx.now > Time::ZERO && self.0[at].holds_data && has_source;
-        let catch_up = if is_behind { sampler.duration(&application.catch_up, ctx) } else { Span::ZERO };
+        let catch_up = if is_behind { sampler.sample_duration(&application.catch_up_time, ctx) } else { Span::ZERO };
         let in_sync_at = (!catch_up.is_zero()).then(|| ctx.now + catch_up);
         self.0[at].node = object.node;
         self.0[at].process = Some(MemberProcess { pod, in_sync_at, has_been_ready: object.ready, is_stopping: false });
@@ -155,14 +157,16 @@ impl Members {
         application: &ReplicatedApp,
         stays_up: impl Fn(&Member) -> bool,
     ) -> Option<QuorumCount> {
-        let voters = self.0.iter().filter(|member| member.votes);
-        // Where `min_in_sync` protects the data, the vote is only about metadata, which is in sync almost at once.
+        let voters = self.0.iter().filter(|member| member.is_voter);
+        // If `min_in_sync` protects the data, voting covers only metadata, which syncs almost immediately, so any
+        // running member counts.
         let counts = |it: &&Member| if application.min_in_sync > 0 { it.process.is_some() } else { it.has_rejoined() };
         let (all, up) = (voters.clone().count() as u32, voters.filter(counts).filter(|it| stays_up(it)).count() as u32);
         (all > 0).then_some(QuorumCount { up, needed: all / 2 + 1 })
     }
 
-    /// The copies in sync of the worst affected piece of data. `None` if the application sets no minimum.
+    /// The in-sync and required copy counts of the worst affected piece of data. `None` if the application sets no
+    /// minimum.
     fn in_sync_copy_count(
         &self,
         application: &ReplicatedApp,
@@ -172,19 +176,20 @@ impl Members {
         let all = failure_domain_count(holders(), application);
         let out =
             failure_domain_count(holders().filter(|member| !(member.is_in_sync() && stays_up(member))), application);
-        let copies = application.copies.map_or(all, |copies| copies.min(all));
+        let copies = application.replication_factor.map_or(all, |copies| copies.min(all));
         let needed = application.min_in_sync.min(copies);
         (needed > 0).then_some(QuorumCount { up: copies.saturating_sub(out), needed })
     }
 
-    /// The tighter of the application's two requirements, counting only the members for which `stays_up` holds.
+    /// Returns whichever of the voter majority and the minimum of in-sync copies has the smaller margin, counting only
+    /// the members for which `stays_up` holds.
     pub(super) fn tightest_quorum(
         &self,
         application: &ReplicatedApp,
         stays_up: impl Fn(&Member) -> bool,
     ) -> Option<QuorumCount> {
         let both = [self.in_sync_copy_count(application, &stays_up), self.voter_count(application, &stays_up)];
-        both.into_iter().flatten().min_by_key(|count| count.spare_count())
+        both.into_iter().flatten().min_by_key(|count| count.tolerable_failures())
     }
 
     /// The number of pods that Kubernetes counts as healthy although they are still starting or catching up.
@@ -196,8 +201,9 @@ impl Members {
         application.workloads().flat_map(|app| ctx.store.pods_of(app)).filter(is_lagging).count() as u32
     }
 
-    /// The decisions of PodDisruptionBudgets by role. Source: cloudnative-pg `pkg/specs/poddisruptionbudget.go`: one
-    /// with `minAvailable: 1` for the primary, and one with two fewer than the number of instances for the others.
+    /// Decides which pods the role-based PodDisruptionBudgets protect. Source: cloudnative-pg
+    /// `pkg/specs/poddisruptionbudget.go`: one PDB has `minAvailable: 1` for the primary, and another requires the
+    /// number of instances minus two for the followers.
     pub(super) fn pdb_decisions_by_role(
         &self,
         pods: &[PodId],
@@ -216,8 +222,9 @@ impl Members {
         pods.iter().copied().filter_map(select).collect()
     }
 
-    /// The decisions of a PodDisruptionBudget that is closed while any other failure domain is out of sync. Sources:
-    /// cloud-on-k8s `pkg/controller/elasticsearch/pdb`; rook `design/ceph/ceph-managed-disruptionbudgets.md`.
+    /// Decides which pods a PodDisruptionBudget protects if it blocks evictions while any other failure domain is out
+    /// of sync. Sources: cloud-on-k8s `pkg/controller/elasticsearch/pdb`; rook
+    /// `design/ceph/ceph-managed-disruptionbudgets.md`.
     pub(super) fn pdb_decisions_by_sync_state(
         &self,
         pods: &[PodId],
@@ -238,7 +245,8 @@ impl Members {
     }
 }
 
-/// The number of pods or nodes that the members occupy. A member that has never run counts on its own.
+/// The number of failure domains among `members`: their distinct nodes if copies are spread over nodes, otherwise one
+/// per member. A member that has never run counts as its own domain.
 fn failure_domain_count<'m>(members: impl Iterator<Item = &'m Member>, application: &ReplicatedApp) -> u32 {
     let (mut nodes, mut alone) = (BTreeSet::new(), 0);
     for member in members {

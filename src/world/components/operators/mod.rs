@@ -1,9 +1,9 @@
 //! Replicated applications and the operators that manage them.
 //!
-//! [`application`] follows one application's [`members`] or [`volumes`] and its [`leader`]. This module adds the
+//! [`application`] tracks one application's [`members`] or [`volumes`] and its [`leader`]. This module adds the
 //! operators that move a pod after a webhook has intercepted its eviction.
 //!
-//! Simplification: an operator acts the moment that the cluster changes, as long as some API server can take its
+//! Simplification: an operator reacts immediately to a cluster change, as long as some API server can accept its
 //! writes. Its own pods, caches and work queues are not simulated.
 
 mod application;
@@ -24,11 +24,11 @@ use crate::world::spec::{EvictionAnswer, EvictionHook, PodHealth, ReplicatedApp}
 use crate::world::store::ApiError;
 use application::ApplicationState;
 
-/// The recipient of this component's timers, which use `Event::Actor` because the public `Event` cannot grow. The
-/// timer's number is the index of an application, or follows those for the index of an eviction webhook.
-pub(crate) const OPERATOR_TIMERS: ActorId = ActorId(u32::MAX / 2);
+/// The pseudo actor id for operator timers, which use `Event::Actor` because adding a variant to the public `Event`
+/// would break the API. Timers are numbered by application index first, followed by one per eviction webhook.
+pub(crate) const OPERATOR_TIMER_ACTOR_ID: ActorId = ActorId(u32::MAX / 2);
 
-/// How many members or copies count towards a quorum, and how many it takes.
+/// How many members or copies count towards a quorum (`up`), and how many the quorum requires (`needed`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct QuorumCount {
     up: u32,
@@ -36,40 +36,40 @@ struct QuorumCount {
 }
 
 impl QuorumCount {
-    /// How many more may fail. Negative without quorum.
-    fn spare_count(self) -> i64 {
+    /// How many more members or copies may fail without losing quorum. Negative if quorum is already lost.
+    fn tolerable_failures(self) -> i64 {
         i64::from(self.up) - i64::from(self.needed)
     }
 }
 
-/// The random samples of one application or operator.
+/// A deterministic sequence of random samples for one replicated application or operator.
 #[derive(Clone, Debug)]
 struct RandomSampler {
-    name: Name,
-    drawn: u64,
+    stream_name: Name,
+    sample_count: u64,
 }
 
 impl RandomSampler {
     fn new(subject: &str, owner: &str) -> RandomSampler {
-        RandomSampler { name: Name::new(subject).with(Name::new(owner)), drawn: 0 }
+        RandomSampler { stream_name: Name::new(subject).with(Name::new(owner)), sample_count: 0 }
     }
 
     fn next_draw(&mut self, ctx: &Ctx<'_>) -> Draw {
-        self.drawn += 1;
-        ctx.draw(Purpose::Operator, self.name, self.drawn)
+        self.sample_count += 1;
+        ctx.draw(Purpose::Operator, self.stream_name, self.sample_count)
     }
 
-    fn duration(&mut self, dist: &Dist, ctx: &Ctx<'_>) -> Span {
+    fn sample_duration(&mut self, dist: &Dist, ctx: &Ctx<'_>) -> Span {
         dist.sample(&mut self.next_draw(ctx))
     }
 
-    /// One of `all`, or `None` if there are none.
-    fn choose<T: Copy>(&mut self, all: &[T], ctx: &Ctx<'_>) -> Option<T> {
-        (!all.is_empty()).then(|| all[self.next_draw(ctx).below(all.len() as u64) as usize])
+    /// Picks a random element of the slice, or `None` if it is empty.
+    fn choose<T: Copy>(&mut self, items: &[T], ctx: &Ctx<'_>) -> Option<T> {
+        (!items.is_empty()).then(|| items[self.next_draw(ctx).below(items.len() as u64) as usize])
     }
 }
 
-/// Whether the pod's process runs and its peers can reach it, whatever the API says about the pod.
+/// Whether the pod's process is running and reachable by its peers, regardless of the pod's status in the API.
 fn is_serving_peers(pod: PodId, ctx: &Ctx<'_>) -> bool {
     ctx.serving.answers(pod)
         && ctx.store.pods().now(pod).node.is_some_and(|node| ctx.net.reaches(node))
@@ -90,10 +90,10 @@ pub(crate) fn initial_leader(application: &ReplicatedApp, ctx: &Ctx<'_>) -> Opti
 pub(crate) struct Operators {
     pub(crate) applications: Vec<ApplicationState>,
     /// For each eviction webhook, the pods whose eviction it has seen, oldest first.
-    marked: Vec<Vec<PodId>>,
+    intercepted_pods: Vec<Vec<PodId>>,
     /// The evictions that webhooks have denied.
-    pub(crate) denied: BTreeSet<(WebhookId, PodId)>,
-    /// When each timer was last set to fire.
+    pub(crate) denied_evictions: BTreeSet<(WebhookId, PodId)>,
+    /// The time for which each operator timer was last scheduled.
     timers: Vec<Option<Time>>,
 }
 
@@ -103,8 +103,8 @@ impl Operators {
         let layout = &ctx.store.layout().operators;
         Operators {
             applications: layout.applications.iter().map(|it| ApplicationState::new(it, ctx)).collect(),
-            marked: vec![Vec::new(); layout.eviction_hooks.len()],
-            denied: BTreeSet::new(),
+            intercepted_pods: vec![Vec::new(); layout.eviction_hooks.len()],
+            denied_evictions: BTreeSet::new(),
             timers: vec![None; layout.applications.len() + layout.eviction_hooks.len()],
         }
     }
@@ -119,7 +119,7 @@ impl Operators {
 
     fn set_timer(&mut self, timer: usize, at: Time, ctx: &mut Ctx<'_>) {
         if self.timers[timer].replace(at) != Some(at) {
-            ctx.at(at, Event::Actor { actor: OPERATOR_TIMERS, alarm: timer as u32 });
+            ctx.at(at, Event::Actor { actor: OPERATOR_TIMER_ACTOR_ID, alarm: timer as u32 });
         }
     }
 
@@ -135,44 +135,44 @@ impl Operators {
     ) -> Result<(), ApiError> {
         let (object, mut result) = (ctx.store.pods().now(pod), Ok(()));
         for (index, hook) in ctx.store.layout().operators.eviction_hooks.iter().enumerate() {
-            if object.gone || !hook.of.contains(&object.app) || failed.contains(&hook.webhook) {
+            if object.gone || !hook.workloads.contains(&object.app) || failed.contains(&hook.webhook) {
                 continue;
             }
-            if !self.marked[index].contains(&pod) {
-                self.marked[index].push(pod);
+            if !self.intercepted_pods[index].contains(&pod) {
+                self.intercepted_pods[index].push(pod);
                 self.schedule_reconciliation(index, hook, ctx);
             }
-            result = match hook.answer {
+            result = match hook.response {
                 EvictionAnswer::Allow => continue,
                 EvictionAnswer::Deny => Err(ApiError::Webhook),
-                EvictionAnswer::Retry => Err(ApiError::TooManyRequests),
+                EvictionAnswer::TooManyRequests => Err(ApiError::TooManyRequests),
             };
-            self.denied.insert((hook.webhook, pod));
+            self.denied_evictions.insert((hook.webhook, pod));
             ctx.note(Fact::EvictionDenied { pod, webhook: hook.webhook });
         }
         result
     }
 
-    fn schedule_reconciliation(&mut self, index: usize, hook: &EvictionHook, ctx: &mut Ctx<'_>) {
-        let Some(period) = hook.moves_every else { return };
+    fn schedule_reconciliation(&mut self, hook_index: usize, hook: &EvictionHook, ctx: &mut Ctx<'_>) {
+        let Some(period) = hook.reconcile_period else { return };
         let mut sampler = RandomSampler::new("reconciliation", &ctx.spec.webhooks[hook.webhook].name);
         let phase = Time::ZERO + sampler.next_draw(ctx).span_below(period);
         let at = (ctx.now + Span::nanos(1)).next_tick(phase, period);
-        self.set_timer(self.applications.len() + index, at, ctx);
+        self.set_timer(self.applications.len() + hook_index, at, ctx);
     }
 
     /// Runs one reconciliation of the operator behind the eviction webhook at `hook_index`. Returns the pod that it
     /// deletes.
     pub(crate) fn reconcile_eviction_hook(&mut self, hook_index: usize, ctx: &mut Ctx<'_>) -> Option<PodId> {
-        self.marked[hook_index].retain(|pod| ctx.store.pods().now(*pod).is_live());
-        if !self.marked[hook_index].is_empty() {
+        self.intercepted_pods[hook_index].retain(|pod| ctx.store.pods().now(*pod).is_live());
+        if !self.intercepted_pods[hook_index].is_empty() {
             self.schedule_reconciliation(hook_index, &ctx.store.layout().operators.eviction_hooks[hook_index], ctx);
         }
-        self.marked[hook_index].iter().copied().find(|pod| self.may_restart(*pod, ctx))
+        self.intercepted_pods[hook_index].iter().copied().find(|pod| self.operator_may_restart_pod(*pod, ctx))
     }
 
     /// Whether all of a pod's peers are Ready, and the quorum holds without the pod.
-    fn may_restart(&self, pod: PodId, ctx: &Ctx<'_>) -> bool {
+    fn operator_may_restart_pod(&self, pod: PodId, ctx: &Ctx<'_>) -> bool {
         let (app, layout) = (ctx.store.pods().app(pod), &ctx.store.layout().operators);
         let are_others_ready = |peers: AppId| {
             let counts = |other: &&PodId| **other == pod || ctx.store.pods().now(**other).is_healthy();

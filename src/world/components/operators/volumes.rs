@@ -13,7 +13,6 @@ use crate::world::messages::effects::Ctx;
 use crate::world::spec::{LastCopyPolicy, NodeStorage, OperatorPdb, ReplicatedApp};
 use crate::world::store::PdbDecision;
 
-/// One copy of a volume.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct VolumeCopy {
     node: NodeId,
@@ -23,7 +22,7 @@ struct VolumeCopy {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum CopyState {
     Healthy,
-    /// Healthy, and being copied to the node `to`, which replaces the present one at `until`.
+    /// The copy is healthy and is being copied to node `to`. The new copy replaces it at `until`.
     Moving {
         to: NodeId,
         until: Time,
@@ -31,7 +30,7 @@ enum CopyState {
     Rebuilding {
         until: Time,
     },
-    /// `is_current` is set if this was the last healthy copy, so that it has missed no write.
+    /// The copy has failed. `is_current` is set if it was the volume's last healthy copy, so it has missed no write.
     Failed {
         since: Time,
         is_current: bool,
@@ -55,11 +54,11 @@ struct StorageNode {
     is_terminating: bool,
 }
 
-/// The nodes that can serve their copies now.
+/// The nodes whose storage pod is up, so that they can serve their volume copies.
 struct StorageNodes(BTreeMap<NodeId, StorageNode>);
 
 impl StorageNodes {
-    fn currently_up(application: &ReplicatedApp, ctx: &Ctx<'_>) -> StorageNodes {
+    fn with_serving_pods(application: &ReplicatedApp, ctx: &Ctx<'_>) -> StorageNodes {
         let mut hosts = BTreeMap::new();
         for pod in ctx.store.pods_of(application.app).iter().filter(|pod| is_serving_peers(**pod, ctx)) {
             let object = ctx.store.pods().now(*pod);
@@ -74,12 +73,13 @@ impl StorageNodes {
         self.0.contains_key(&node)
     }
 
-    /// Whether the node's pod is up and no drain is about to remove it.
+    /// Whether the node's storage pod is up and not terminating, and the node is not cordoned.
     fn is_up_and_undrained(&self, node: NodeId) -> bool {
         self.0.get(&node).is_some_and(|host| !host.is_cordoned && !host.is_terminating)
     }
 
-    /// A node for a new copy of a volume. The search starts after the node `after`, which spreads the copies.
+    /// Picks a node for a new copy of a volume. The search starts at the node `after` and wraps around, which spreads
+    /// the copies.
     fn node_for_new_copy(&self, copies: &[VolumeCopy], after: NodeId) -> Option<NodeId> {
         let mut nodes = self.0.range(after..).chain(self.0.range(..after)).map(|(node, _)| *node);
         nodes.find(|node| self.is_up_and_undrained(*node) && !copies.iter().any(|copy| copy.is_on_or_moving_to(*node)))
@@ -94,7 +94,7 @@ impl StorageNodes {
 /// The copies of each volume of one application.
 #[derive(Clone, Debug)]
 pub(super) struct ReplicatedVolumes {
-    all: Vec<Vec<VolumeCopy>>,
+    copies_by_volume: Vec<Vec<VolumeCopy>>,
     replace_after: Span,
 }
 
@@ -106,20 +106,25 @@ impl ReplicatedVolumes {
         sampler: &mut RandomSampler,
         ctx: &Ctx<'_>,
     ) -> ReplicatedVolumes {
-        let nodes: Vec<NodeId> = StorageNodes::currently_up(application, ctx).0.into_keys().collect();
-        let copies = application.copies.map_or(nodes.len(), |copies| nodes.len().min(copies as usize));
+        let nodes: Vec<NodeId> = StorageNodes::with_serving_pods(application, ctx).0.into_keys().collect();
+        let copies = application.replication_factor.map_or(nodes.len(), |copies| nodes.len().min(copies as usize));
         let count = storage.volumes.filter(|_| !nodes.is_empty()).map_or(nodes.len(), |count| count as usize);
         let first = sampler.choose(&nodes, ctx).and_then(|node| nodes.binary_search(&node).ok()).unwrap_or(0);
         let place = |at: usize| VolumeCopy { node: nodes[(first + at) % nodes.len()], state: CopyState::Healthy };
         let all = (0..count).map(|volume| (volume..volume + copies).map(place).collect()).collect();
-        ReplicatedVolumes { all, replace_after: storage.replace_after }
+        ReplicatedVolumes { copies_by_volume: all, replace_after: storage.replace_after }
     }
 
-    /// Fails, rebuilds and moves copies as their nodes come and go.
-    pub(super) fn update(&mut self, application: &ReplicatedApp, sampler: &mut RandomSampler, ctx: &Ctx<'_>) {
-        let hosts = StorageNodes::currently_up(application, ctx);
+    /// Updates each volume copy's state (failed, rebuilding, moving) as nodes go down, return or are drained.
+    pub(super) fn update_copy_states(
+        &mut self,
+        application: &ReplicatedApp,
+        sampler: &mut RandomSampler,
+        ctx: &Ctx<'_>,
+    ) {
+        let hosts = StorageNodes::with_serving_pods(application, ctx);
         let planner = CopyPlanner { application, hosts: &hosts, replace_after: self.replace_after };
-        for copies in &mut self.all {
+        for copies in &mut self.copies_by_volume {
             let mut at = 0;
             while at < copies.len() {
                 let next = planner.next_copy_state(copies, at, sampler, ctx);
@@ -129,28 +134,29 @@ impl ReplicatedVolumes {
         }
     }
 
-    /// When the next copy is rebuilt, moved or due to be replaced.
+    /// The earliest time at which a volume copy finishes rebuilding or moving, or is due to be replaced.
     pub(super) fn next_change_at(&self, now: Time) -> Option<Time> {
         let due = |copy: &VolumeCopy| match copy.state {
             CopyState::Healthy => None,
             CopyState::Moving { until, .. } | CopyState::Rebuilding { until } => Some(until),
             CopyState::Failed { since, .. } => Some(since + self.replace_after),
         };
-        self.all.iter().flatten().filter_map(due).filter(|at| *at > now).min()
+        self.copies_by_volume.iter().flatten().filter_map(due).filter(|at| *at > now).min()
     }
 
-    /// The healthy copies of the worst affected volume. `None` if there are no volumes.
+    /// The healthy and required copy counts of the volume that is closest to losing quorum. `None` if there are no
+    /// volumes.
     pub(super) fn worst_volume_quorum(&self, application: &ReplicatedApp) -> Option<QuorumCount> {
         let count = |copies: &Vec<VolumeCopy>| QuorumCount {
             up: copies.iter().filter(|copy| copy.is_healthy()).count() as u32,
             needed: application.min_in_sync.min(copies.len() as u32).max(1),
         };
-        self.all.iter().map(count).min_by_key(|count| count.spare_count())
+        self.copies_by_volume.iter().map(count).min_by_key(|count| count.tolerable_failures())
     }
 
-    /// The decisions of the operator's PodDisruptionBudgets for `pods`, the application's pods.
+    /// Decides which of the application's `pods` the operator's PodDisruptionBudgets protect from eviction.
     pub(super) fn pdb_decisions(&self, pods: &[PodId], application: &ReplicatedApp, ctx: &Ctx<'_>) -> Vec<PdbDecision> {
-        let hosts = StorageNodes::currently_up(application, ctx);
+        let hosts = StorageNodes::with_serving_pods(application, ctx);
         let placed = pods.iter().filter_map(|pod| Some((*pod, ctx.store.pods().now(*pod).node?)));
         match application.pdb {
             OperatorPdb::None | OperatorPdb::ByRole => Vec::new(),
@@ -161,7 +167,8 @@ impl ReplicatedVolumes {
             }
             OperatorPdb::UntilInSync => {
                 let is_leaving = |node: NodeId| hosts.0.get(&node).is_some_and(|host| host.is_terminating);
-                let degraded = self.all.iter().flatten().filter(|copy| !copy.is_healthy() || is_leaving(copy.node));
+                let degraded =
+                    self.copies_by_volume.iter().flatten().filter(|copy| !copy.is_healthy() || is_leaving(copy.node));
                 let degraded: BTreeSet<NodeId> = degraded.map(|copy| copy.node).collect();
                 let is_protected = |node: NodeId| degraded.iter().any(|other| *other != node);
                 placed.map(|(pod, node)| PdbDecision { pod, is_protected: is_protected(node) }).collect()
@@ -175,23 +182,24 @@ impl ReplicatedVolumes {
         &self,
         policy: LastCopyPolicy,
         application: &ReplicatedApp,
-        hosts: &StorageNodes,
+        storage_nodes: &StorageNodes,
         ctx: &Ctx<'_>,
     ) -> BTreeSet<NodeId> {
         let is_protected = |copies: &&Vec<VolumeCopy>| match policy {
-            LastCopyPolicy::Block | LastCopyPolicy::Move => !hosts.has_undrained_healthy_copy(copies),
+            LastCopyPolicy::Block | LastCopyPolicy::Move => !storage_nodes.has_undrained_healthy_copy(copies),
             LastCopyPolicy::MoveAll => true,
             LastCopyPolicy::Allow => false,
         };
-        let holding = self.all.iter().filter(is_protected).flatten().filter(|copy| copy.is_healthy());
-        // A drain leaves DaemonSet pods alone, so waiting for one would never end.
+        let holding = self.copies_by_volume.iter().filter(is_protected).flatten().filter(|copy| copy.is_healthy());
+        // Drains do not evict DaemonSet pods, so keeping the PDB for a volume that one mounts would block the drain
+        // forever.
         let users = application.node_storage.iter().flat_map(|storage| &storage.used_by);
         let pods = users.filter(|app| !ctx.spec.apps[**app].is_daemon()).flat_map(|app| ctx.store.pods_of(*app));
         holding.map(|copy| copy.node).chain(pods.filter_map(|pod| ctx.store.pods().now(*pod).node)).collect()
     }
 }
 
-/// Decides the next state of each copy.
+/// Decides when each copy of a replicated volume fails, is rebuilt or moves to another node.
 struct CopyPlanner<'a> {
     application: &'a ReplicatedApp,
     hosts: &'a StorageNodes,
@@ -203,14 +211,14 @@ impl CopyPlanner<'_> {
     fn next_copy_state(
         &self,
         copies: &[VolumeCopy],
-        at: usize,
+        copy_index: usize,
         sampler: &mut RandomSampler,
         ctx: &Ctx<'_>,
     ) -> VolumeCopy {
-        let (copy, now) = (copies[at], ctx.now);
-        let has_source = copies.iter().enumerate().any(|(other, copy)| other != at && copy.is_healthy());
+        let (copy, now) = (copies[copy_index], ctx.now);
+        let has_source = copies.iter().enumerate().any(|(other, copy)| other != copy_index && copy.is_healthy());
         let is_up = self.hosts.is_up(copy.node);
-        let mut finish_time = || now + sampler.duration(&self.application.catch_up, ctx);
+        let mut finish_time = || now + sampler.sample_duration(&self.application.catch_up_time, ctx);
         let state = match copy.state {
             CopyState::Healthy | CopyState::Moving { .. } if !is_up => {
                 CopyState::Failed { since: now, is_current: !has_source }

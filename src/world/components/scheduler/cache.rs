@@ -3,20 +3,19 @@
 //! Source: `pkg/scheduler/internal/cache/cache.go`, `node_tree.go`. A terminating pod counts for resources and affinity
 //! until it is removed, but not for topology spread (`podtopologyspread/common.go`).
 
+use super::cached_node::{CachedNode, StaticNodeInfo};
 use super::classes::{PodClass, PodClasses};
-use super::order::SearchOrder;
 use super::pod_counts::WorkloadPodCounts;
-use super::record::{CachedNode, StaticNodeInfo};
+use super::search_order::SearchOrder;
 use crate::base::{Id, IdVec};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::store::{NodeObject, Phase, PodObject};
 
-/// A pod's entry in the scheduler's cache.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct CachedPod {
     node: Option<NodeId>,
-    live: bool,
+    non_terminating: bool,
     /// Whether this scheduler has placed the pod but not yet observed the binding.
     assumed: bool,
 }
@@ -35,14 +34,14 @@ impl PackedPod {
     fn pack(pod: CachedPod) -> PackedPod {
         let node = pod.node.map_or(PackedPod::NO_NODE, |node| node.0.min(PackedPod::NO_NODE));
         let (live, assumed) =
-            (u32::from(pod.live) * PackedPod::LIVE_BIT, u32::from(pod.assumed) * PackedPod::ASSUMED_BIT);
+            (u32::from(pod.non_terminating) * PackedPod::LIVE_BIT, u32::from(pod.assumed) * PackedPod::ASSUMED_BIT);
         PackedPod(node | live | assumed)
     }
     fn unpack(self) -> CachedPod {
         let node = self.0 & PackedPod::NO_NODE;
         CachedPod {
             node: (node != PackedPod::NO_NODE).then_some(NodeId(node)),
-            live: self.0 & PackedPod::LIVE_BIT != 0,
+            non_terminating: self.0 & PackedPod::LIVE_BIT != 0,
             assumed: self.0 & PackedPod::ASSUMED_BIT != 0,
         }
     }
@@ -52,9 +51,9 @@ impl PackedPod {
 #[derive(Clone, Debug)]
 pub(super) struct SchedulerCache {
     pub(super) nodes: Vec<CachedNode>,
-    held: IdVec<PodId, PackedPod>,
-    spots: IdVec<AppId, WorkloadPodCounts>,
-    pub(super) order: SearchOrder,
+    pods: IdVec<PodId, PackedPod>,
+    pod_counts: IdVec<AppId, WorkloadPodCounts>,
+    pub(super) search_order: SearchOrder,
     classes: PodClasses,
 }
 
@@ -63,26 +62,26 @@ impl SchedulerCache {
     pub(super) fn new(ctx: &Ctx<'_>, taint_weight: i32) -> SchedulerCache {
         SchedulerCache {
             nodes: Vec::new(),
-            held: IdVec::new(),
-            spots: ctx.spec.apps.iter().map(|_| WorkloadPodCounts::default()).collect(),
-            order: SearchOrder::default(),
+            pods: IdVec::new(),
+            pod_counts: ctx.spec.apps.iter().map(|_| WorkloadPodCounts::default()).collect(),
+            search_order: SearchOrder::default(),
             classes: PodClasses::new(ctx, taint_weight),
         }
     }
     /// A workload's pod counts by node and zone.
     pub(super) fn pod_counts(&self, app: AppId) -> &WorkloadPodCounts {
-        &self.spots[app]
+        &self.pod_counts[app]
     }
     /// The node that a pod is assumed on or bound to.
     pub(super) fn node_of(&self, pod: PodId) -> Option<NodeId> {
-        self.held.get(pod).and_then(|held| held.unpack().node)
+        self.pods.get(pod).and_then(|held| held.unpack().node)
     }
 
     /// Adds empty records for the instances that the cache does not have yet.
-    pub(super) fn add_new_nodes(&mut self, machines: &IdVec<NodeId, StaticNodeInfo>) {
+    pub(super) fn add_new_nodes(&mut self, node_infos: &IdVec<NodeId, StaticNodeInfo>) {
         let known = self.nodes.len();
-        if known < machines.len() {
-            self.nodes.extend(machines.iter().skip(known).map(|machine| CachedNode::empty_in(machine.site.zone)));
+        if known < node_infos.len() {
+            self.nodes.extend(node_infos.iter().skip(known).map(|machine| CachedNode::empty_in(machine.location.zone)));
         }
     }
 
@@ -91,27 +90,27 @@ impl SchedulerCache {
         &mut self,
         node: NodeId,
         object: &NodeObject,
-        machines: &IdVec<NodeId, StaticNodeInfo>,
+        node_infos: &IdVec<NodeId, StaticNodeInfo>,
     ) -> bool {
         let record = &mut self.nodes[node.index()];
-        let old = (record.exists, record.cordoned, record.tainted, record.avoided);
+        let old = (record.exists, record.cordoned, record.tainted, record.prefer_no_schedule);
         record.exists = object.exists;
         record.cordoned = object.unschedulable;
         // The NoExecute taint outlasts the node's return to Ready by up to one health check, but does not keep pods
         // away, because every pod tolerates it. Source: `plugin/pkg/admission/defaulttolerationseconds`.
         record.tainted = object.no_schedule;
-        record.avoided = object.prefer_no_schedule;
-        let new = (record.exists, record.cordoned, record.tainted, record.avoided);
+        record.prefer_no_schedule = object.prefer_no_schedule;
+        let new = (record.exists, record.cordoned, record.tainted, record.prefer_no_schedule);
         if old != new {
             self.classes.invalidate_node(node);
         }
         if old.0 != new.0 {
-            self.order.set_node(node, machines[node].site.zone, object.exists);
+            self.search_order.set_node(node, node_infos[node].location.zone, object.exists);
         }
         old != new
     }
 
-    /// Takes a pod's newest version into the cache; returns whether that may let a Pending pod be scheduled.
+    /// Updates the cache from the latest Pod object. Returns whether the change may let a Pending pod be scheduled.
     pub(super) fn update_pod(&mut self, pod: PodId, object: &PodObject, ctx: &Ctx<'_>) -> bool {
         let ended = match object.phase {
             Phase::Succeeded | Phase::Failed => true,
@@ -122,14 +121,15 @@ impl SchedulerCache {
         if old.assumed && node.is_none() && !object.gone && !ended {
             return false;
         }
-        let new = CachedPod { node, live: object.is_live(), assumed: false };
+        let new = CachedPod { node, non_terminating: object.is_live(), assumed: false };
         self.set_cached_pod(pod, object.app, new, ctx);
         let is_recounted = node.is_some() && (old.assumed || old != new);
-        old.node.is_some() && node.is_none() || is_recounted && ctx.store.layout().workload(object.app).is_awaited
+        old.node.is_some() && node.is_none()
+            || is_recounted && ctx.store.layout().workload_layout(object.app).may_unblock_pending_pods
     }
     /// Assumes that a pod is on `node`, before the binding is written to the API.
     pub(super) fn assume_pod(&mut self, pod: PodId, app: AppId, node: NodeId, ctx: &Ctx<'_>) {
-        self.set_cached_pod(pod, app, CachedPod { node: Some(node), live: true, assumed: true }, ctx);
+        self.set_cached_pod(pod, app, CachedPod { node: Some(node), non_terminating: true, assumed: true }, ctx);
     }
     /// Reverts an assumed placement. Returns whether the pod was assumed.
     pub(super) fn forget_pod(&mut self, pod: PodId, app: AppId, ctx: &Ctx<'_>) -> bool {
@@ -144,7 +144,8 @@ impl SchedulerCache {
     pub(super) fn reserve_capacity(&mut self, reservations: &[(NodeId, u32, u32)]) {
         for (node, cpu, memory) in reservations {
             let record = &mut self.nodes[node.index()];
-            (record.cpu, record.memory, record.pods) = (record.cpu + cpu, record.memory + memory, record.pods + 1);
+            (record.requested_cpu, record.requested_memory, record.pod_count) =
+                (record.requested_cpu + cpu, record.requested_memory + memory, record.pod_count + 1);
             self.classes.invalidate_node(*node);
         }
     }
@@ -152,14 +153,15 @@ impl SchedulerCache {
     pub(super) fn release_capacity(&mut self, reservations: &[(NodeId, u32, u32)]) {
         for (node, cpu, memory) in reservations {
             let record = &mut self.nodes[node.index()];
-            (record.cpu, record.memory, record.pods) = (record.cpu - cpu, record.memory - memory, record.pods - 1);
+            (record.requested_cpu, record.requested_memory, record.pod_count) =
+                (record.requested_cpu - cpu, record.requested_memory - memory, record.pod_count - 1);
             self.classes.invalidate_node(*node);
         }
     }
 
     /// Refreshes the cached feasibility and scores of all nodes for a workload's pods.
-    pub(super) fn refresh_scores(&mut self, app: AppId, machines: &IdVec<NodeId, StaticNodeInfo>, ctx: &Ctx<'_>) {
-        self.classes.refresh_scores(app, &self.nodes, machines, ctx);
+    pub(super) fn refresh_scores(&mut self, app: AppId, node_infos: &IdVec<NodeId, StaticNodeInfo>, ctx: &Ctx<'_>) {
+        self.classes.refresh_scores(app, &self.nodes, node_infos, ctx);
     }
     /// The node feasibility and scores for a workload's pods, as of the last `refresh_scores`.
     pub(super) fn pod_class(&self, app: AppId) -> &PodClass {
@@ -167,33 +169,33 @@ impl SchedulerCache {
     }
 
     fn cached_pod(&self, pod: PodId) -> CachedPod {
-        self.held.get(pod).map_or(CachedPod::default(), |held| held.unpack())
+        self.pods.get(pod).map_or(CachedPod::default(), |held| held.unpack())
     }
 
     fn set_cached_pod(&mut self, pod: PodId, app: AppId, new: CachedPod, ctx: &Ctx<'_>) {
         let old = self.cached_pod(pod);
-        *self.held.entry(pod, PackedPod::pack(CachedPod::default())) = PackedPod::pack(new);
-        if (old.node, old.live) == (new.node, new.live) {
+        *self.pods.entry(pod, PackedPod::pack(CachedPod::default())) = PackedPod::pack(new);
+        if (old.node, old.non_terminating) == (new.node, new.non_terminating) {
             return;
         }
-        let (asked, spots) = (&ctx.spec.apps[app], &mut self.spots[app]);
+        let (asked, spots) = (&ctx.spec.apps[app], &mut self.pod_counts[app]);
         if let Some(node) = old.node.filter(|node| new.node == Some(*node)) {
-            return spots.set_pod_live(node, self.nodes[node.index()].zone, new.live);
+            return spots.set_pod_non_terminating(node, self.nodes[node.index()].zone, new.non_terminating);
         }
         if let Some(node) = old.node {
             let record = &mut self.nodes[node.index()];
-            record.cpu -= asked.cpu;
-            record.memory -= asked.memory;
-            record.pods -= 1;
-            spots.remove_pod(node, record.zone, old.live);
+            record.requested_cpu -= asked.cpu;
+            record.requested_memory -= asked.memory;
+            record.pod_count -= 1;
+            spots.remove_pod(node, record.zone, old.non_terminating);
             self.classes.invalidate_node(node);
         }
         if let Some(node) = new.node {
             let record = &mut self.nodes[node.index()];
-            record.cpu += asked.cpu;
-            record.memory += asked.memory;
-            record.pods += 1;
-            spots.add_pod(node, record.zone, new.live);
+            record.requested_cpu += asked.cpu;
+            record.requested_memory += asked.memory;
+            record.pod_count += 1;
+            spots.add_pod(node, record.zone, new.non_terminating);
             self.classes.invalidate_node(node);
         }
     }

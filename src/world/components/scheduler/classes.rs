@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::record::{CachedNode, StaticNodeInfo, cordon_taint_or_label_filter, insufficient_resource};
+use super::cached_node::{CachedNode, StaticNodeInfo, cordon_taint_or_label_filter, insufficient_resource};
 use super::scores::BlockScores;
 use crate::base::id_set::{IDS_PER_WORD, word_index_and_bit_mask};
 use crate::base::{Id, IdSet, IdVec};
@@ -14,17 +14,17 @@ use crate::world::spec::AppSpec;
 /// Maximum score of one plugin. Source: `framework.MaxNodeScore`.
 pub(super) const SCORE_MAX: i64 = 100;
 /// Number of nodes that debug builds rescore for each pod to verify the cache. Larger clusters are checked in rotation.
-const DEBUG_CHECKED_NODES: usize = 64;
+const NODES_VERIFIED_IN_DEBUG_BUILDS: usize = 64;
 
 /// Workloads grouped into classes by their pods' resource requests and node constraints.
 #[derive(Clone, Debug)]
 pub(super) struct PodClasses {
     classes: Vec<PodClass>,
-    of_app: IdVec<AppId, usize>,
+    class_index_by_app: IdVec<AppId, usize>,
     /// Weight of the score that favours nodes without a PreferNoSchedule taint.
     taint_weight: i32,
     /// Counts calls to `refresh_scores`, to rotate the nodes that debug builds verify.
-    looks: usize,
+    refresh_count: usize,
 }
 
 /// Cached node feasibility and scores for one class of equivalent pods.
@@ -32,9 +32,9 @@ pub(super) struct PodClasses {
 pub(super) struct PodClass {
     /// Each node's score with one more pod of this class, in blocks of 64 nodes.
     scores: Vec<BlockScores>,
-    /// Nodes that changed since they were scored. `is_stale` holds the same nodes as a set.
-    stale: Vec<NodeId>,
-    is_stale: IdSet<NodeId>,
+    /// Nodes that changed since they were scored. `stale_node_set` holds the same nodes as a set.
+    stale_nodes: Vec<NodeId>,
+    stale_node_set: IdSet<NodeId>,
 }
 
 impl PodClasses {
@@ -44,24 +44,27 @@ impl PodClasses {
         let mut of_app = IdVec::new();
         for (id, app) in ctx.spec.apps.entries() {
             let AppSpec { cpu, memory, pool, more_pools, .. } = app;
-            let (key, next) = ((cpu, memory, pool, more_pools, ctx.store.layout().workload(id).class), known.len());
+            let (key, next) = (
+                (cpu, memory, pool, more_pools, ctx.store.layout().workload_layout(id).eligibility_class),
+                known.len(),
+            );
             of_app.push(*known.entry(key).or_insert(next));
         }
         let classes = vec![PodClass::default(); known.len()];
-        PodClasses { classes, of_app, taint_weight, looks: 0 }
+        PodClasses { classes, class_index_by_app: of_app, taint_weight, refresh_count: 0 }
     }
 
     /// Marks a node's score as stale in every class.
     pub(super) fn invalidate_node(&mut self, node: NodeId) {
-        for class in self.classes.iter_mut().filter(|class| !class.is_stale.contains(node)) {
-            class.is_stale.set_membership(node, true);
-            class.stale.push(node);
+        for class in self.classes.iter_mut().filter(|class| !class.stale_node_set.contains(node)) {
+            class.stale_node_set.set_membership(node, true);
+            class.stale_nodes.push(node);
         }
     }
 
     /// The node feasibility and scores for a workload's pods, as of the last `refresh_scores`.
     pub(super) fn class_of(&self, app: AppId) -> &PodClass {
-        &self.classes[self.of_app[app]]
+        &self.classes[self.class_index_by_app[app]]
     }
 
     /// Rescores the stale nodes of a workload's class.
@@ -69,34 +72,35 @@ impl PodClasses {
         &mut self,
         app: AppId,
         nodes: &[CachedNode],
-        machines: &IdVec<NodeId, StaticNodeInfo>,
+        node_infos: &IdVec<NodeId, StaticNodeInfo>,
         ctx: &Ctx<'_>,
     ) {
         let (asked, layout) = (&ctx.spec.apps[app], ctx.store.layout());
         let anew = |node: NodeId| {
             let record = Some(&nodes[node.index()]).filter(|record| record.exists)?;
-            let machine = &machines[node];
+            let machine = &node_infos[node];
             if cordon_taint_or_label_filter(ctx.spec, layout, app, record, machine)
                 .or_else(|| insufficient_resource(asked, record, machine))
                 .is_some()
             {
                 return None;
             }
-            // Fewer PreferNoSchedule taints are better: `tainttoleration.go`, normalised in reverse.
-            let untainted = i32::from(!record.avoided) * SCORE_MAX as i32 * self.taint_weight;
+            // Nodes without a PreferNoSchedule taint score higher. Source: `tainttoleration.go`, normalised in reverse.
+            let untainted = i32::from(!record.prefer_no_schedule) * SCORE_MAX as i32 * self.taint_weight;
             Some(resource_score(asked, record, machine) + untainted)
         };
-        let class = &mut self.classes[self.of_app[app]];
+        let class = &mut self.classes[self.class_index_by_app[app]];
         class.scores.resize_with(nodes.len().div_ceil(IDS_PER_WORD), BlockScores::default);
-        for node in class.stale.drain(..) {
+        for node in class.stale_nodes.drain(..) {
             let (word, bit) = word_index_and_bit_mask(node);
             class.scores[word].set_score(bit, anew(node));
-            class.is_stale.set_membership(node, false);
+            class.stale_node_set.set_membership(node, false);
         }
         if cfg!(debug_assertions) {
-            self.looks += 1;
-            let from = self.looks % nodes.len().div_ceil(DEBUG_CHECKED_NODES).max(1) * DEBUG_CHECKED_NODES;
-            for node in (from..nodes.len()).take(DEBUG_CHECKED_NODES).map(NodeId::from_index) {
+            self.refresh_count += 1;
+            let from = self.refresh_count % nodes.len().div_ceil(NODES_VERIFIED_IN_DEBUG_BUILDS).max(1)
+                * NODES_VERIFIED_IN_DEBUG_BUILDS;
+            for node in (from..nodes.len()).take(NODES_VERIFIED_IN_DEBUG_BUILDS).map(NodeId::from_index) {
                 let (word, bit) = word_index_and_bit_mask(node);
                 assert_eq!(
                     class.scores[word].score_of(bit),
@@ -116,9 +120,10 @@ impl PodClass {
 }
 
 /// The resource score of a node with one more pod of this workload.
-fn resource_score(app: &AppSpec, record: &CachedNode, machine: &StaticNodeInfo) -> i32 {
-    let (cpu, cpu_capacity) = (i64::from(record.cpu + app.cpu), i64::from(machine.capacity.cpu));
-    let (memory, memory_capacity) = (i64::from(record.memory + app.memory), i64::from(machine.capacity.memory));
+fn resource_score(app: &AppSpec, cached_node: &CachedNode, node_info: &StaticNodeInfo) -> i32 {
+    let (cpu, cpu_capacity) = (i64::from(cached_node.requested_cpu + app.cpu), i64::from(node_info.capacity.cpu));
+    let (memory, memory_capacity) =
+        (i64::from(cached_node.requested_memory + app.memory), i64::from(node_info.capacity.memory));
     ((least_allocated_score(cpu, cpu_capacity) + least_allocated_score(memory, memory_capacity)) / 2
         + balanced_allocation_score(cpu, cpu_capacity, memory, memory_capacity)) as i32
 }

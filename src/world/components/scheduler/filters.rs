@@ -3,34 +3,35 @@
 //! Source: plugins under `pkg/scheduler/framework/plugins`.
 
 use super::cache::SchedulerCache;
-use super::record::{CachedNode, StaticNodeInfo, cordon_taint_or_label_filter, insufficient_resource};
+use super::cached_node::{CachedNode, StaticNodeInfo, cordon_taint_or_label_filter, insufficient_resource};
 use super::unschedulable::{Filter, Unschedulable};
 use super::volume_affinity::VolumeAffinity;
 use crate::base::{Id, IdVec};
 use crate::world::ids::{AppId, NodeId};
 use crate::world::messages::effects::Ctx;
-use crate::world::spec::{ClusterLayout, ClusterView, NodeLocation, PodCount, PodFilter, PodRules, RuleConflict, Spec};
+use crate::world::spec::{
+    ClusterLayout, ClusterView, NodeLocation, PodCount, PodRules, RuleConflict, SchedulingRuleFilter, Spec,
+};
 
-/// The nodes and pods as the scheduler's cache has them.
 #[derive(Clone, Copy)]
 pub(super) struct CacheSnapshot<'a> {
     pub(super) cache: &'a SchedulerCache,
-    pub(super) machines: &'a IdVec<NodeId, StaticNodeInfo>,
+    pub(super) node_infos: &'a IdVec<NodeId, StaticNodeInfo>,
 }
 
 impl ClusterView for CacheSnapshot<'_> {
     type Host = NodeId;
 
     fn hosts(&self) -> impl Iterator<Item = NodeId> {
-        self.cache.order.nodes()
+        self.cache.search_order.nodes()
     }
-    fn site(&self, node: NodeId) -> NodeLocation {
-        self.machines[node].site
+    fn node_location(&self, node: NodeId) -> NodeLocation {
+        self.node_infos[node].location
     }
     #[inline]
     fn pod_count(&self, app: AppId, node: NodeId) -> PodCount {
-        let (all, live) = self.cache.pod_counts(app).total_and_live_on(node);
-        PodCount { all, live }
+        let (all, live) = self.cache.pod_counts(app).total_and_non_terminating_on(node);
+        PodCount { total: all, non_terminating: live }
     }
 }
 
@@ -40,7 +41,7 @@ pub(super) struct Filters<'a> {
     spec: &'a Spec,
     layout: &'a ClusterLayout,
     snapshot: CacheSnapshot<'a>,
-    pods: PodFilter<'a, CacheSnapshot<'a>>,
+    pod_filter: SchedulingRuleFilter<'a, CacheSnapshot<'a>>,
     volume: VolumeAffinity,
 }
 
@@ -53,33 +54,40 @@ impl<'a> Filters<'a> {
         ctx: &Ctx<'a>,
     ) -> Self {
         let (spec, layout) = (ctx.spec, ctx.store.layout());
-        Filters { app, spec, layout, snapshot, pods: PodFilter::new(spec, layout, app, rules, snapshot), volume }
+        Filters {
+            app,
+            spec,
+            layout,
+            snapshot,
+            pod_filter: SchedulingRuleFilter::new(spec, layout, app, rules, snapshot),
+            volume,
+        }
     }
 
     /// Whether the filters' result depends only on the node itself, so that the cached feasibility of the node is
     /// enough.
     pub(super) fn depends_only_on_node(&self) -> bool {
-        self.pods.is_empty() && self.volume.allows_any_node()
+        self.pod_filter.is_empty() && self.volume.allows_any_node()
     }
 
     /// The first filter that rejects a node.
     pub(super) fn rejecting_filter(&self, node: NodeId) -> Option<Filter> {
-        self.rejecting_filter_for_record(node, &self.snapshot.cache.nodes[node.index()])
+        self.rejecting_filter_for_cached_node(node, &self.snapshot.cache.nodes[node.index()])
     }
 
-    fn rejecting_filter_for_record(&self, node: NodeId, record: &CachedNode) -> Option<Filter> {
-        let machine = &self.snapshot.machines[node];
+    fn rejecting_filter_for_cached_node(&self, node: NodeId, cached_node: &CachedNode) -> Option<Filter> {
+        let machine = &self.snapshot.node_infos[node];
         let by_other_pods = || {
-            self.pods.first_conflict(node).map(|conflict| match conflict {
+            self.pod_filter.first_conflict(node).map(|conflict| match conflict {
                 RuleConflict::HostPort => Filter::Ports,
                 RuleConflict::Spread => Filter::Spread,
                 RuleConflict::AntiAffinity => Filter::AntiAffinity,
                 RuleConflict::Affinity => Filter::Affinity,
             })
         };
-        cordon_taint_or_label_filter(self.spec, self.layout, self.app, record, machine)
+        cordon_taint_or_label_filter(self.spec, self.layout, self.app, cached_node, machine)
             .or_else(|| self.volume.rejecting_filter(node, machine))
-            .or_else(|| insufficient_resource(&self.spec.apps[self.app], record, machine))
+            .or_else(|| insufficient_resource(&self.spec.apps[self.app], cached_node, machine))
             .or_else(by_other_pods)
     }
 
@@ -87,7 +95,8 @@ impl<'a> Filters<'a> {
     /// would not list.
     pub(super) fn unschedulable_reasons(&self) -> Unschedulable {
         let mut why = Unschedulable { volume: self.volume.zone, ..Unschedulable::default() };
-        let is_visible = |node: &NodeId| self.layout.is_visible_to_scheduler(self.spec, self.snapshot.site(*node).pool);
+        let is_visible =
+            |node: &NodeId| self.layout.is_visible_to_scheduler(self.spec, self.snapshot.node_location(*node).pool);
         for node in self.snapshot.hosts().filter(is_visible) {
             why.nodes += 1;
             self.rejecting_filter(node).into_iter().for_each(|filter| why.count_rejection(filter));
@@ -99,15 +108,16 @@ impl<'a> Filters<'a> {
 /// The nodes, in search order, that would take a pod of this workload if they had enough free capacity.
 pub(super) fn nodes_lacking_capacity(
     app: AppId,
-    volume: VolumeAffinity,
+    volume_affinity: VolumeAffinity,
     snapshot: CacheSnapshot<'_>,
     ctx: &Ctx<'_>,
 ) -> Vec<NodeId> {
     let rules = ctx.store.layout().pod_rules(ctx.spec, app);
-    let filters = Filters::new(app, volume, &rules, snapshot, ctx);
+    let filters = Filters::new(app, volume_affinity, &rules, snapshot, ctx);
     let suits = |node: &NodeId| {
-        let empty = CachedNode { cpu: 0, memory: 0, pods: 0, ..snapshot.cache.nodes[node.index()] };
-        filters.rejecting_filter_for_record(*node, &empty).is_none()
+        let empty =
+            CachedNode { requested_cpu: 0, requested_memory: 0, pod_count: 0, ..snapshot.cache.nodes[node.index()] };
+        filters.rejecting_filter_for_cached_node(*node, &empty).is_none()
     };
     snapshot.hosts().filter(suits).collect()
 }
@@ -119,18 +129,17 @@ pub(super) fn check_daemon_pod_fits(
     app: AppId,
     node: NodeId,
     cache: &SchedulerCache,
-    machines: &IdVec<NodeId, StaticNodeInfo>,
+    node_infos: &IdVec<NodeId, StaticNodeInfo>,
     ctx: &Ctx<'_>,
 ) -> Result<NodeId, Unschedulable> {
     let asked = &ctx.spec.apps[app];
-    let mut why = Unschedulable { nodes: cache.order.len() as u32, ..Unschedulable::default() };
+    let mut why = Unschedulable { nodes: cache.search_order.len() as u32, ..Unschedulable::default() };
     (1..why.nodes).for_each(|_| why.count_rejection(Filter::Pool));
-    let here = cache.pod_counts(app).total_and_live_on(node).0 > 0;
+    let here = cache.pod_counts(app).total_and_non_terminating_on(node).0 > 0;
     let refused = match cache.nodes.get(node.index()).filter(|record| record.exists) {
         None => Some(Filter::Pool),
-        Some(record) => {
-            insufficient_resource(asked, record, &machines[node]).or((asked.host_port && here).then_some(Filter::Ports))
-        }
+        Some(record) => insufficient_resource(asked, record, &node_infos[node])
+            .or((asked.host_port && here).then_some(Filter::Ports)),
     };
     match refused {
         None => Ok(node),

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use super::SchedulerEvent;
 use super::cache::SchedulerCache;
+use super::cached_node::{StaticNodeInfo, cordon_taint_or_label_filter, insufficient_resource};
 use super::filters::{CacheSnapshot, check_daemon_pod_fits, nodes_lacking_capacity};
-use super::placing::NodePicker;
+use super::node_picker::NodePicker;
 use super::preemption;
 use super::queue::SchedulingQueue;
-use super::record::{StaticNodeInfo, cordon_taint_or_label_filter, insufficient_resource};
 use super::unschedulable::Unschedulable;
 use super::volume_affinity::VolumeAffinity;
 use crate::base::{Id, IdVec, Time, Version};
@@ -24,28 +24,28 @@ use crate::world::store::{Change, PodObject, Revision, Touched};
 pub(super) const BIND_REQUEST_KIND: u32 = 1;
 /// The first minor version in which a Node update retries only the pods that the node could take. Source:
 /// `pkg/scheduler/eventhandlers.go`, `preCheckForNode`, which queueing hints replace from 1.32.
-const FILTERS_NODE_EVENTS_FROM: u16 = 22;
+const NODE_EVENT_FILTER_SINCE_MINOR: u16 = 22;
 
 /// A scheduler that is the leader, or the one that places the initial pods before a run.
 #[derive(Clone, Debug)]
 pub(super) struct Scheduler {
-    master: MasterId,
+    replica: MasterId,
     client: ClientId,
     incarnation: u32,
     behaviour: Behaviour,
     /// Whether a Node update retries only the unschedulable pods that the node could take; see
-    /// [`FILTERS_NODE_EVENTS_FROM`].
+    /// [`NODE_EVENT_FILTER_SINCE_MINOR`].
     filters_node_events: bool,
-    cursor: Revision,
+    watch_cursor: Revision,
     cache: SchedulerCache,
-    placing: NodePicker,
+    node_picker: NodePicker,
     queue: SchedulingQueue,
     /// Pods that preempted lower-priority pods, each with its nominated node.
     nominated: Vec<(PodId, NodeId)>,
     /// Why each Pending pod's last scheduling attempt failed.
-    pending: BTreeMap<PodId, Unschedulable>,
+    unschedulable_reasons: BTreeMap<PodId, Unschedulable>,
     /// The current scheduling cycle: its pod, attempt number and end time.
-    cycle: Option<(PodId, u32, Time)>,
+    current_cycle: Option<(PodId, u32, Time)>,
 }
 
 impl Scheduler {
@@ -59,44 +59,44 @@ impl Scheduler {
     ) -> Scheduler {
         let behaviour = Behaviour::of(version);
         Scheduler {
-            master,
+            replica: master,
             client,
             incarnation,
             behaviour,
-            filters_node_events: version.minor >= FILTERS_NODE_EVENTS_FROM,
-            cursor: Revision(0),
+            filters_node_events: version.minor >= NODE_EVENT_FILTER_SINCE_MINOR,
+            watch_cursor: Revision(0),
             cache: SchedulerCache::new(ctx, behaviour.taint_weight),
-            placing: NodePicker::default(),
+            node_picker: NodePicker::default(),
             queue: SchedulingQueue::new(behaviour.takes_backed_off),
             nominated: Vec::new(),
-            pending: BTreeMap::new(),
-            cycle: None,
+            unschedulable_reasons: BTreeMap::new(),
+            current_cycle: None,
         }
     }
 
-    /// Lists all nodes and pods as of revision `at`. If `enqueue_unbound`, unbound pods are queued for scheduling.
+    /// Lists all nodes and pods as of revision `revision`. If `enqueue_unbound`, unbound pods are queued for scheduling.
     pub(super) fn list_nodes_and_pods(
         &mut self,
-        at: Revision,
+        revision: Revision,
         enqueue_unbound: bool,
-        machines: &IdVec<NodeId, StaticNodeInfo>,
+        node_infos: &IdVec<NodeId, StaticNodeInfo>,
         ctx: &mut Ctx<'_>,
     ) {
-        self.cursor = at;
-        self.cache.add_new_nodes(machines);
-        for node in machines.ids() {
-            if let Some(object) = ctx.store.nodes().at(node, at) {
-                self.cache.update_node(node, object, machines);
+        self.watch_cursor = revision;
+        self.cache.add_new_nodes(node_infos);
+        for node in node_infos.ids() {
+            if let Some(object) = ctx.store.nodes().at(node, revision) {
+                self.cache.update_node(node, object, node_infos);
             }
         }
         for pod in ctx.store.pods().ids() {
-            if let Some(object) = ctx.store.pods().at(pod, at) {
+            if let Some(object) = ctx.store.pods().at(pod, revision) {
                 self.cache.update_pod(pod, &object, ctx);
                 self.update_queue(pod, &object, enqueue_unbound, ctx);
             }
         }
         if enqueue_unbound {
-            self.retry_unschedulable(None, machines, ctx);
+            self.retry_unschedulable(None, node_infos, ctx);
         }
     }
 
@@ -107,18 +107,18 @@ impl Scheduler {
         from: Revision,
         to: Revision,
         enqueue_unbound: bool,
-        machines: &IdVec<NodeId, StaticNodeInfo>,
+        node_infos: &IdVec<NodeId, StaticNodeInfo>,
         ctx: &mut Ctx<'_>,
     ) {
-        if to <= self.cursor {
+        if to <= self.watch_cursor {
             return;
         }
         let store = ctx.store;
-        let Some(touched) = store.touched(from.max(self.cursor), to) else {
-            return self.list_nodes_and_pods(to, enqueue_unbound, machines, ctx);
+        let Some(touched) = store.touched(from.max(self.watch_cursor), to) else {
+            return self.list_nodes_and_pods(to, enqueue_unbound, node_infos, ctx);
         };
-        self.cursor = to;
-        self.cache.add_new_nodes(machines);
+        self.watch_cursor = to;
+        self.cache.add_new_nodes(node_infos);
         let (mut helps_all, mut updated) = (false, Vec::new());
         for touched in touched {
             match touched {
@@ -129,7 +129,7 @@ impl Scheduler {
                 }
                 Touched::Node(node) => {
                     let Some(object) = store.nodes().at(node, to) else { continue };
-                    if self.cache.update_node(node, object, machines) {
+                    if self.cache.update_node(node, object, node_infos) {
                         // Deleting a node can remove a domain from any topology spread constraint.
                         helps_all |= !self.filters_node_events || !object.exists;
                         updated.push(node);
@@ -144,7 +144,7 @@ impl Scheduler {
             }
         }
         if enqueue_unbound && (helps_all || !updated.is_empty()) {
-            self.retry_unschedulable((!helps_all).then_some(&updated), machines, ctx);
+            self.retry_unschedulable((!helps_all).then_some(&updated), node_infos, ctx);
         }
         if enqueue_unbound {
             self.start_next_cycle(ctx);
@@ -156,12 +156,12 @@ impl Scheduler {
         &mut self,
         pod: PodId,
         attempt: u32,
-        machines: &IdVec<NodeId, StaticNodeInfo>,
+        node_infos: &IdVec<NodeId, StaticNodeInfo>,
         ctx: &Ctx<'_>,
     ) -> Result<NodeId, Unschedulable> {
         let object = ctx.store.pods().now(pod);
         let held = self.reserve_for_nominated_pods(pod, ctx);
-        let found = self.find_node(pod, attempt, machines, ctx);
+        let found = self.find_node(pod, attempt, node_infos, ctx);
         self.cache.release_capacity(&held);
         let node = found?;
         self.cache.assume_pod(pod, object.app, node, ctx);
@@ -173,7 +173,7 @@ impl Scheduler {
         &mut self,
         pod: PodId,
         attempt: u32,
-        machines: &IdVec<NodeId, StaticNodeInfo>,
+        node_infos: &IdVec<NodeId, StaticNodeInfo>,
         ctx: &Ctx<'_>,
     ) -> Result<NodeId, Unschedulable> {
         let object = ctx.store.pods().now(pod);
@@ -182,18 +182,18 @@ impl Scheduler {
             && nodes_lacking_capacity(
                 object.app,
                 VolumeAffinity::for_pod(pod, ctx),
-                CacheSnapshot { cache: &self.cache, machines },
+                CacheSnapshot { cache: &self.cache, node_infos },
                 ctx,
             )
             .contains(&node)
-            && insufficient_resource(&ctx.spec.apps[object.app], &self.cache.nodes[node.index()], &machines[node])
+            && insufficient_resource(&ctx.spec.apps[object.app], &self.cache.nodes[node.index()], &node_infos[node])
                 .is_none()
         {
             return Ok(node);
         }
         match ctx.store.daemon_node(pod, ctx.spec) {
-            Some(node) => check_daemon_pod_fits(object.app, node, &self.cache, machines, ctx),
-            None => self.placing.pick_node(object.app, pod, u64::from(attempt), &mut self.cache, machines, ctx),
+            Some(node) => check_daemon_pod_fits(object.app, node, &self.cache, node_infos, ctx),
+            None => self.node_picker.pick_node(object.app, pod, u64::from(attempt), &mut self.cache, node_infos, ctx),
         }
     }
 
@@ -214,26 +214,26 @@ impl Scheduler {
 
     /// Why a Pending pod's last scheduling attempt failed.
     pub(super) fn why_pending(&self, pod: PodId) -> Option<Unschedulable> {
-        self.pending.get(&pod).copied()
+        self.unschedulable_reasons.get(&pod).copied()
     }
 
     /// Ends the current scheduling cycle: binds the pod, or tries preemption and requeues it.
-    pub(super) fn end_cycle(&mut self, machines: &IdVec<NodeId, StaticNodeInfo>, ctx: &mut Ctx<'_>) {
-        let Some((pod, attempt, at)) = self.cycle else { return };
+    pub(super) fn end_cycle(&mut self, node_infos: &IdVec<NodeId, StaticNodeInfo>, ctx: &mut Ctx<'_>) {
+        let Some((pod, attempt, at)) = self.current_cycle else { return };
         if at != ctx.now {
             return;
         }
-        self.cycle = None;
+        self.current_cycle = None;
         if self.queue.contains(pod) && self.cache.node_of(pod).is_none() {
-            match self.place_pod(pod, attempt, machines, ctx) {
+            match self.place_pod(pod, attempt, node_infos, ctx) {
                 Ok(node) => {
                     let token = pack_reply_token(BIND_REQUEST_KIND, self.incarnation, pod.index());
-                    let reply = Reply::OnFailure(ReplyTo::Scheduler { master: self.master, token });
+                    let reply = Reply::OnFailure(ReplyTo::Scheduler { master: self.replica, token });
                     ctx.write(self.client, Change::Bind { pod, node }, reply);
                 }
                 Err(why) => {
-                    self.pending.insert(pod, why);
-                    self.preempt(pod, attempt, machines, ctx);
+                    self.unschedulable_reasons.insert(pod, why);
+                    self.preempt(pod, attempt, node_infos, ctx);
                     self.requeue(pod, false, ctx);
                 }
             }
@@ -256,20 +256,23 @@ impl Scheduler {
     }
 
     /// Preempts lower-priority pods if that lets `pod` fit, and nominates their node for it.
-    fn preempt(&mut self, pod: PodId, attempt: u32, machines: &IdVec<NodeId, StaticNodeInfo>, ctx: &mut Ctx<'_>) {
+    fn preempt(&mut self, pod: PodId, attempt: u32, node_infos: &IdVec<NodeId, StaticNodeInfo>, ctx: &mut Ctx<'_>) {
         let known = self.nominated.iter().find(|(other, _)| *other == pod).map(|(_, node)| *node);
         let nodes = |cache: &SchedulerCache, app| match ctx.store.daemon_node(pod, ctx.spec) {
             Some(node) => vec![node],
             None => {
-                nodes_lacking_capacity(app, VolumeAffinity::for_pod(pod, ctx), CacheSnapshot { cache, machines }, ctx)
+                nodes_lacking_capacity(app, VolumeAffinity::for_pod(pod, ctx), CacheSnapshot { cache, node_infos }, ctx)
             }
         };
         let app = ctx.store.pods().app(pod);
-        if ctx.store.layout().workload(app).never_preempts || !preemption::may_preempt(pod, known, self.cursor, ctx) {
+        if ctx.store.layout().workload_layout(app).never_preempts
+            || !preemption::may_preempt(pod, known, self.watch_cursor, ctx)
+        {
             return;
         }
         let nodes = nodes(&self.cache, app);
-        let Some(found) = preemption::pick_candidate(pod, attempt, nodes, &self.cache, machines, self.cursor, ctx)
+        let Some(found) =
+            preemption::pick_candidate(pod, attempt, nodes, &self.cache, node_infos, self.watch_cursor, ctx)
         else {
             return;
         };
@@ -278,7 +281,7 @@ impl Scheduler {
             .retain(|(other, node)| *other != pod && (*node != found.node || priority(*other) >= priority(pod)));
         self.nominated.push((pod, found.node));
         for victim in found.victims {
-            if ctx.store.pods().at(victim, self.cursor).is_some_and(PodObject::is_live) {
+            if ctx.store.pods().at(victim, self.watch_cursor).is_some_and(PodObject::is_live) {
                 ctx.write(self.client, Change::Preempt { pod: victim, by: pod }, Reply::Never);
             }
         }
@@ -287,8 +290,8 @@ impl Scheduler {
     fn update_queue(&mut self, pod: PodId, object: &PodObject, enqueue_unbound: bool, ctx: &Ctx<'_>) {
         if object.node.is_some() || !object.is_live() {
             self.queue.remove(pod);
-            if !self.pending.is_empty() {
-                self.pending.remove(&pod);
+            if !self.unschedulable_reasons.is_empty() {
+                self.unschedulable_reasons.remove(&pod);
                 self.nominated.retain(|(other, _)| *other != pod);
             }
         } else if enqueue_unbound && !self.queue.contains(pod) {
@@ -298,7 +301,7 @@ impl Scheduler {
 
     fn requeue(&mut self, pod: PodId, after_error: bool, ctx: &mut Ctx<'_>) {
         if let Some(at) = self.queue.requeue(pod, after_error, ctx.now, self.behaviour.unschedulable_flush) {
-            ctx.at(at, Event::Scheduler(SchedulerEvent::Flush { master: self.master, pod }));
+            ctx.at(at, Event::Scheduler(SchedulerEvent::Flush { master: self.replica, pod }));
         }
     }
 
@@ -307,7 +310,7 @@ impl Scheduler {
     fn retry_unschedulable(
         &mut self,
         updated_nodes: Option<&[NodeId]>,
-        machines: &IdVec<NodeId, StaticNodeInfo>,
+        node_infos: &IdVec<NodeId, StaticNodeInfo>,
         ctx: &mut Ctx<'_>,
     ) {
         let (spec, store, records) = (ctx.spec, ctx.store, &self.cache.nodes);
@@ -315,28 +318,28 @@ impl Scheduler {
             let Some(updated_nodes) = updated_nodes else { return true };
             let (app, layout) = (store.pods().app(pod), store.layout());
             let admits = |node: &NodeId| {
-                cordon_taint_or_label_filter(spec, layout, app, &records[node.index()], &machines[*node]).is_none()
+                cordon_taint_or_label_filter(spec, layout, app, &records[node.index()], &node_infos[*node]).is_none()
             };
             updated_nodes.iter().any(admits)
                 || store.daemon_node(pod, spec).is_some_and(|node| updated_nodes.contains(&node))
                 || layout.pod_rules(spec, app).spreads.iter().any(|spread| spread.honors_taints)
         };
         for (pod, at) in self.queue.retry_unschedulable(ctx.now, may_help) {
-            ctx.at(at, Event::Scheduler(SchedulerEvent::Flush { master: self.master, pod }));
+            ctx.at(at, Event::Scheduler(SchedulerEvent::Flush { master: self.replica, pod }));
         }
     }
 
     /// Starts the next scheduling cycle unless one is running. Cycles are serial, but bindings are written
     /// asynchronously.
     pub(super) fn start_next_cycle(&mut self, ctx: &mut Ctx<'_>) {
-        if self.cycle.is_some() {
+        if self.current_cycle.is_some() {
             return;
         }
         let Some((pod, attempt)) = self.queue.pop() else { return };
         let name = ctx.store.pods().name(pod);
         let mut draw = ctx.draw(Purpose::SchedulingCycle, name, u64::from(attempt));
         let at = ctx.now + ctx.spec.timings.scheduling.sample(&mut draw);
-        self.cycle = Some((pod, attempt, at));
-        ctx.at(at, Event::Scheduler(SchedulerEvent::CycleEnds { master: self.master }));
+        self.current_cycle = Some((pod, attempt, at));
+        ctx.at(at, Event::Scheduler(SchedulerEvent::CycleEnds { master: self.replica }));
     }
 }

@@ -3,16 +3,16 @@
 //! Standby replicas keep their caches warm, so a new leader continues from the revision that its watch has reached.
 
 mod cache;
+mod cached_node;
 mod classes;
 mod filters;
 mod leader;
-mod order;
-mod placing;
+mod node_picker;
 mod pod_counts;
 mod preemption;
 mod queue;
-mod record;
 mod scores;
+mod search_order;
 #[cfg(test)]
 mod tests;
 mod unschedulable;
@@ -25,8 +25,8 @@ use crate::world::messages::disturbance::Signal;
 use crate::world::messages::effects::{Ctx, Outcome};
 use crate::world::spec::NodeLocation;
 use crate::world::store::{Component, Revision};
+use cached_node::StaticNodeInfo;
 use leader::{BIND_REQUEST_KIND, Scheduler};
-use record::StaticNodeInfo;
 pub use unschedulable::{Filter, Unschedulable};
 
 /// A scheduler event.
@@ -62,10 +62,10 @@ pub enum SchedulerEvent {
 pub struct Schedulers {
     election: Election,
     clients: Vec<ClientId>,
-    machines: IdVec<NodeId, StaticNodeInfo>,
-    leading: IdVec<MasterId, Option<Box<Scheduler>>>,
+    node_infos: IdVec<NodeId, StaticNodeInfo>,
+    leaders: IdVec<MasterId, Option<Box<Scheduler>>>,
     /// The scheduler that places the initial pods before the run starts.
-    builder: Option<Box<Scheduler>>,
+    initial_scheduler: Option<Box<Scheduler>>,
 }
 
 impl Schedulers {
@@ -73,17 +73,17 @@ impl Schedulers {
     pub fn new(clients: Vec<ClientId>) -> Schedulers {
         Schedulers {
             election: Election::new(Component::Scheduler, clients.clone()),
-            leading: clients.iter().map(|_| None).collect(),
+            leaders: clients.iter().map(|_| None).collect(),
             clients,
-            machines: IdVec::new(),
-            builder: None,
+            node_infos: IdVec::new(),
+            initial_scheduler: None,
         }
     }
 
     /// Adds the scheduler of a new control-plane node.
     pub fn add_master(&mut self, client: ClientId) {
         self.clients.push(client);
-        self.leading.push(None);
+        self.leaders.push(None);
         self.election.add_candidate(client);
     }
 
@@ -92,11 +92,11 @@ impl Schedulers {
     pub fn add_node(&mut self, node: NodeId, _name: Name, pool: Option<PoolId>, zone: u32, ctx: &mut Ctx<'_>) {
         debug_assert_eq!(
             node.index(),
-            self.machines.len(),
+            self.node_infos.len(),
             "a node was added to the simulated scheduler out of index order"
         );
         let site = NodeLocation { node: Some(node), pool, zone: ZoneId(zone) };
-        self.machines.push(StaticNodeInfo { site, capacity: ctx.store.layout().capacity(ctx.spec, site) });
+        self.node_infos.push(StaticNodeInfo { location: site, capacity: ctx.store.layout().capacity(ctx.spec, site) });
     }
 
     /// Whether a control-plane node's scheduler is running, as leader or standby.
@@ -107,8 +107,8 @@ impl Schedulers {
     /// Loads the nodes from the store before a run starts, in preparation for [`Schedulers::place`].
     pub fn prepare(&mut self, ctx: &mut Ctx<'_>) {
         let mut scheduler = Scheduler::new(MasterId(0), ClientId(0), 0, ctx.spec.control_plane.from, ctx);
-        scheduler.list_nodes_and_pods(ctx.store.revision(), false, &self.machines, ctx);
-        self.builder = Some(Box::new(scheduler));
+        scheduler.list_nodes_and_pods(ctx.store.revision(), false, &self.node_infos, ctx);
+        self.initial_scheduler = Some(Box::new(scheduler));
     }
 
     /// Picks a node for an initial pod immediately, from the current store. Later calls take this placement into
@@ -117,11 +117,11 @@ impl Schedulers {
     /// # Errors
     /// If no node fits, how many nodes each filter rejected.
     pub fn place(&mut self, pod: PodId, ctx: &mut Ctx<'_>) -> Result<NodeId, Unschedulable> {
-        if self.builder.is_none() {
+        if self.initial_scheduler.is_none() {
             self.prepare(ctx);
         }
-        let (now, machines) = (ctx.store.revision(), &self.machines);
-        let Some(scheduler) = &mut self.builder else { return Err(Unschedulable::default()) };
+        let (now, machines) = (ctx.store.revision(), &self.node_infos);
+        let Some(scheduler) = &mut self.initial_scheduler else { return Err(Unschedulable::default()) };
         scheduler.on_watch_events(Revision(0), now, false, machines, ctx);
         scheduler.place_pod(pod, 0, machines, ctx)
     }
@@ -129,7 +129,7 @@ impl Schedulers {
     /// Starts all schedulers at the beginning of a run, with `leader` leading and its cache filled. The initial pods
     /// must already be placed, and the leader's first process (incarnation 0) must hold the Lease.
     pub fn begin(&mut self, leader: MasterId, ctx: &mut Ctx<'_>) {
-        self.builder = None;
+        self.initial_scheduler = None;
         self.election.init_with_leader(leader, ctx);
         self.become_leader(leader, ctx.store.revision(), ctx);
     }
@@ -141,7 +141,7 @@ impl Schedulers {
 
     /// Why a Pending pod's last scheduling attempt failed, according to the leader.
     pub fn why_pending(&self, pod: PodId) -> Option<Unschedulable> {
-        self.leading.iter().flatten().find_map(|scheduler| scheduler.why_pending(pod))
+        self.leaders.iter().flatten().find_map(|scheduler| scheduler.why_pending(pod))
     }
 
     /// Handles a scheduler event.
@@ -150,7 +150,7 @@ impl Schedulers {
             SchedulerEvent::Answer { master, token, result } => {
                 let (kind, same, index) = unpack_reply_token(token, self.election.incarnation(master));
                 if same && kind == BIND_REQUEST_KIND {
-                    if let Some(scheduler) = &mut self.leading[master] {
+                    if let Some(scheduler) = &mut self.leaders[master] {
                         scheduler.on_bind_response(PodId::from_index(index), result, ctx);
                     }
                 } else if same {
@@ -163,12 +163,12 @@ impl Schedulers {
                 self.apply_leadership_change(turn, ctx);
             }
             SchedulerEvent::CycleEnds { master } => {
-                if let Some(scheduler) = &mut self.leading[master] {
-                    scheduler.end_cycle(&self.machines, ctx);
+                if let Some(scheduler) = &mut self.leaders[master] {
+                    scheduler.end_cycle(&self.node_infos, ctx);
                 }
             }
             SchedulerEvent::Flush { master, pod } => {
-                if let Some(scheduler) = &mut self.leading[master] {
+                if let Some(scheduler) = &mut self.leaders[master] {
                     scheduler.reactivate_pod(pod, ctx);
                 }
             }
@@ -177,14 +177,14 @@ impl Schedulers {
 
     /// Delivers the watch events between `from` and `to` to a scheduler. Only the leader processes them.
     pub fn heard(&mut self, master: MasterId, from: Revision, to: Revision, ctx: &mut Ctx<'_>) {
-        if let Some(scheduler) = &mut self.leading[master] {
-            scheduler.on_watch_events(from, to, true, &self.machines, ctx);
+        if let Some(scheduler) = &mut self.leaders[master] {
+            scheduler.on_watch_events(from, to, true, &self.node_infos, ctx);
         }
     }
     /// Makes a leading scheduler relist all objects at revision `at`.
     pub fn listed(&mut self, master: MasterId, at: Revision, ctx: &mut Ctx<'_>) {
-        if let Some(scheduler) = &mut self.leading[master] {
-            scheduler.list_nodes_and_pods(at, true, &self.machines, ctx);
+        if let Some(scheduler) = &mut self.leaders[master] {
+            scheduler.list_nodes_and_pods(at, true, &self.node_infos, ctx);
             scheduler.start_next_cycle(ctx);
         }
     }
@@ -208,20 +208,20 @@ impl Schedulers {
 
     fn apply_leadership_change(&mut self, change: Option<LeadershipChange>, ctx: &mut Ctx<'_>) {
         match change {
-            Some(LeadershipChange::Leads(master)) => {
+            Some(LeadershipChange::StartedLeading(master)) => {
                 self.become_leader(master, ctx.cursor(self.clients[master.index()]), ctx)
             }
-            Some(LeadershipChange::Yields(master)) => self.leading[master] = None,
+            Some(LeadershipChange::StoppedLeading(master)) => self.leaders[master] = None,
             None => {}
         }
     }
 
-    fn become_leader(&mut self, master: MasterId, at: Revision, ctx: &mut Ctx<'_>) {
-        let client = self.clients[master.index()];
-        let incarnation = self.election.incarnation(master);
-        let mut scheduler = Scheduler::new(master, client, incarnation, self.election.version(master), ctx);
-        scheduler.list_nodes_and_pods(at, true, &self.machines, ctx);
+    fn become_leader(&mut self, replica: MasterId, revision: Revision, ctx: &mut Ctx<'_>) {
+        let client = self.clients[replica.index()];
+        let incarnation = self.election.incarnation(replica);
+        let mut scheduler = Scheduler::new(replica, client, incarnation, self.election.version(replica), ctx);
+        scheduler.list_nodes_and_pods(revision, true, &self.node_infos, ctx);
         scheduler.start_next_cycle(ctx);
-        self.leading[master] = Some(Box::new(scheduler));
+        self.leaders[replica] = Some(Box::new(scheduler));
     }
 }

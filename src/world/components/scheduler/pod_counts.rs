@@ -6,36 +6,36 @@ use crate::world::ids::{NodeId, ZoneId};
 
 /// The most common (all pods, non-terminating pods) counts of a workload on a node. Each node stores a 2-bit index into
 /// this array, where 3 means any other count.
-const COMMON_COUNTS: [(u32, u32); 3] = [(0, 0), (1, 1), (1, 0)];
+const COMMON_POD_COUNTS: [(u32, u32); 3] = [(0, 0), (1, 1), (1, 0)];
 
 /// One workload's pod counts, by node and by zone.
 #[derive(Clone, Debug, Default)]
 pub(super) struct WorkloadPodCounts {
-    /// Each node's 2-bit index into [`COMMON_COUNTS`], stored as low and high bitmasks per 64 nodes. This is fast
+    /// Each node's 2-bit index into [`COMMON_POD_COUNTS`], stored as low and high bitmasks per 64 nodes. This is fast
     /// because a decision reads hundreds of nodes, and most have at most one pod of the workload.
-    marks: Vec<[u64; 2]>,
-    /// The counts of the nodes that `COMMON_COUNTS` cannot represent, sorted by node.
-    several: Vec<(NodeId, (u32, u32))>,
+    common_count_indices: Vec<[u64; 2]>,
+    /// The counts of the nodes that `COMMON_POD_COUNTS` cannot represent, sorted by node.
+    overflow_list: Vec<(NodeId, (u32, u32))>,
     /// Number of non-terminating pods in each zone.
-    in_zone: Vec<u32>,
-    /// The highest number of pods that any node has had.
-    most: u32,
+    count_by_zone: Vec<u32>,
+    /// The highest number of the workload's pods that any node has had.
+    max_pods_per_node: u32,
 }
 
 impl WorkloadPodCounts {
     /// The workload's (all, non-terminating) pod counts on a node.
     #[inline]
-    pub(super) fn total_and_live_on(&self, node: NodeId) -> (u32, u32) {
+    pub(super) fn total_and_non_terminating_on(&self, node: NodeId) -> (u32, u32) {
         let (word, bit) = word_index_and_bit_mask(node);
-        let [low, high] = self.marks.get(word).copied().unwrap_or_default();
+        let [low, high] = self.common_count_indices.get(word).copied().unwrap_or_default();
         let mark = usize::from(low & bit != 0) + 2 * usize::from(high & bit != 0);
-        COMMON_COUNTS.get(mark).copied().unwrap_or_else(|| self.counts_from_overflow_list(node))
+        COMMON_POD_COUNTS.get(mark).copied().unwrap_or_else(|| self.counts_from_overflow_list(node))
     }
     /// Groups the bitmask `node_mask` of block `block_index` by number of non-terminating pods, and calls `visit` with
     /// each group and its number.
     #[inline]
     pub(super) fn group_nodes_by_pod_count(&self, block_index: usize, node_mask: u64, mut visit: impl FnMut(u64, u32)) {
-        let [low, high] = self.marks.get(block_index).copied().unwrap_or_default();
+        let [low, high] = self.common_count_indices.get(block_index).copied().unwrap_or_default();
         if node_mask & !low != 0 {
             visit(node_mask & !low, 0);
         }
@@ -43,8 +43,8 @@ impl WorkloadPodCounts {
             visit(node_mask & low & !high, 1);
         }
         if node_mask & low & high != 0 {
-            let first = self.several.partition_point(|(node, _)| node.index() < block_index * IDS_PER_WORD);
-            let several = &self.several[first..first + (low & high).count_ones() as usize];
+            let first = self.overflow_list.partition_point(|(node, _)| node.index() < block_index * IDS_PER_WORD);
+            let several = &self.overflow_list[first..first + (low & high).count_ones() as usize];
             for alike in several.chunk_by(|(_, (_, one)), (_, (_, other))| one == other) {
                 let part = node_mask & alike.iter().map(|(node, _)| word_index_and_bit_mask(*node).1).sum::<u64>();
                 if part != 0 {
@@ -55,53 +55,53 @@ impl WorkloadPodCounts {
     }
     #[inline(never)]
     fn counts_from_overflow_list(&self, node: NodeId) -> (u32, u32) {
-        self.search_overflow_list(node).map_or((0, 0), |place| self.several[place].1)
+        self.search_overflow_list(node).map_or((0, 0), |place| self.overflow_list[place].1)
     }
     /// The number of the workload's non-terminating pods in a zone.
     pub(super) fn count_in_zone(&self, zone: ZoneId) -> u32 {
-        self.in_zone.get(zone.index()).copied().unwrap_or(0)
+        self.count_by_zone.get(zone.index()).copied().unwrap_or(0)
     }
     /// The number of possible per-node pod counts: the highest so far, plus one for zero.
-    pub(super) fn max_pods_per_node_plus_one(&self) -> usize {
-        self.most as usize + 1
+    pub(super) fn distinct_pod_count_values(&self) -> usize {
+        self.max_pods_per_node as usize + 1
     }
 
-    /// Counts a pod that was added to a node. `live` is false if it is terminating.
-    pub(super) fn add_pod(&mut self, node: NodeId, zone: ZoneId, live: bool) {
-        self.adjust_pod_counts(node, zone, 1, i32::from(live));
+    /// Counts a pod that was added to a node. `non_terminating` is false if it is terminating.
+    pub(super) fn add_pod(&mut self, node: NodeId, zone: ZoneId, non_terminating: bool) {
+        self.adjust_pod_counts(node, zone, 1, i32::from(non_terminating));
     }
-    /// Stops counting a pod that was removed from a node. `live` is false if it was terminating.
-    pub(super) fn remove_pod(&mut self, node: NodeId, zone: ZoneId, live: bool) {
-        self.adjust_pod_counts(node, zone, -1, -i32::from(live));
+    /// Stops counting a pod that was removed from a node. `non_terminating` is false if it was terminating.
+    pub(super) fn remove_pod(&mut self, node: NodeId, zone: ZoneId, non_terminating: bool) {
+        self.adjust_pod_counts(node, zone, -1, -i32::from(non_terminating));
     }
-    /// Records that a pod on a node is now terminating or, if `live`, no longer is.
-    pub(super) fn set_pod_live(&mut self, node: NodeId, zone: ZoneId, live: bool) {
-        self.adjust_pod_counts(node, zone, 0, if live { 1 } else { -1 });
+    /// Records that a pod on a node is now terminating or, if `non_terminating`, no longer is.
+    pub(super) fn set_pod_non_terminating(&mut self, node: NodeId, zone: ZoneId, non_terminating: bool) {
+        self.adjust_pod_counts(node, zone, 0, if non_terminating { 1 } else { -1 });
     }
 
     /// Adjusts a node's pod count by `total_delta` and its non-terminating count by `non_terminating_delta`.
     fn adjust_pod_counts(&mut self, node: NodeId, zone: ZoneId, total_delta: i32, non_terminating_delta: i32) {
-        let before = self.total_and_live_on(node);
+        let before = self.total_and_non_terminating_on(node);
         let here = (before.0.saturating_add_signed(total_delta), before.1.saturating_add_signed(non_terminating_delta));
-        let mark = COMMON_COUNTS.iter().position(|few| *few == here);
-        if mark.is_none() || !COMMON_COUNTS.contains(&before) {
+        let mark = COMMON_POD_COUNTS.iter().position(|few| *few == here);
+        if mark.is_none() || !COMMON_POD_COUNTS.contains(&before) {
             match (self.search_overflow_list(node), mark) {
-                (Ok(place), Some(_)) => drop(self.several.remove(place)),
-                (Ok(place), None) => self.several[place].1 = here,
-                (Err(place), _) => self.several.insert(place, (node, here)),
+                (Ok(place), Some(_)) => drop(self.overflow_list.remove(place)),
+                (Ok(place), None) => self.overflow_list[place].1 = here,
+                (Err(place), _) => self.overflow_list.insert(place, (node, here)),
             }
         }
         let (word, bit) = word_index_and_bit_mask(node);
-        for (digit, bits) in get_or_grow(&mut self.marks, word).iter_mut().enumerate() {
-            *bits = if mark.unwrap_or(COMMON_COUNTS.len()) >> digit & 1 == 1 { *bits | bit } else { *bits & !bit };
+        for (digit, bits) in get_or_grow(&mut self.common_count_indices, word).iter_mut().enumerate() {
+            *bits = if mark.unwrap_or(COMMON_POD_COUNTS.len()) >> digit & 1 == 1 { *bits | bit } else { *bits & !bit };
         }
-        let in_zone = get_or_grow(&mut self.in_zone, zone.index());
+        let in_zone = get_or_grow(&mut self.count_by_zone, zone.index());
         *in_zone = in_zone.saturating_add_signed(non_terminating_delta);
-        self.most = self.most.max(here.0);
+        self.max_pods_per_node = self.max_pods_per_node.max(here.0);
     }
 
     fn search_overflow_list(&self, node: NodeId) -> Result<usize, usize> {
-        self.several.binary_search_by_key(&node, |(node, _)| *node)
+        self.overflow_list.binary_search_by_key(&node, |(node, _)| *node)
     }
 }
 
@@ -127,9 +127,13 @@ mod tests {
         spots.add_pod(here, ZoneId(1), true);
         spots.add_pod(here, ZoneId(1), true);
         spots.add_pod(there, ZoneId(0), false);
-        spots.set_pod_live(here, ZoneId(1), false);
+        spots.set_pod_non_terminating(here, ZoneId(1), false);
         assert_eq!(
-            (spots.total_and_live_on(here), spots.total_and_live_on(there), spots.total_and_live_on(NodeId(999))),
+            (
+                spots.total_and_non_terminating_on(here),
+                spots.total_and_non_terminating_on(there),
+                spots.total_and_non_terminating_on(NodeId(999))
+            ),
             ((2, 1), (1, 0), (0, 0))
         );
         assert_eq!(
@@ -139,7 +143,7 @@ mod tests {
         spots.remove_pod(here, ZoneId(1), false);
         spots.remove_pod(here, ZoneId(1), true);
         spots.remove_pod(there, ZoneId(0), false);
-        assert!(spots.count_in_zone(ZoneId(1)) == 0 && spots.total_and_live_on(here) == (0, 0));
-        assert_eq!(spots.max_pods_per_node_plus_one(), 3);
+        assert!(spots.count_in_zone(ZoneId(1)) == 0 && spots.total_and_non_terminating_on(here) == (0, 0));
+        assert_eq!(spots.distinct_pod_count_values(), 3);
     }
 }

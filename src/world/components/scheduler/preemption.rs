@@ -6,7 +6,7 @@
 //! are best effort here, and are violated if there is no alternative. Victims are deleted gracefully, not evicted.
 
 use super::cache::SchedulerCache;
-use super::record::{CachedNode, StaticNodeInfo, insufficient_resource};
+use super::cached_node::{CachedNode, StaticNodeInfo, insufficient_resource};
 use crate::base::{Id, IdVec, Time};
 use crate::world::ids::{BudgetId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
@@ -14,12 +14,12 @@ use crate::world::purpose::Purpose;
 use crate::world::spec::AppSpec;
 use crate::world::store::{PodObject, Revision};
 
-/// The search stops once the candidates number 10% of the nodes, and at least 100. Source:
+/// The preemption search stops once it has found candidates on 10% of the nodes, and at least 100. Source:
 /// `pkg/scheduler/apis/config/v1/defaults.go` MinCandidateNodesPercentage, MinCandidateNodesAbsolute.
-const CANDIDATES_PERCENT: usize = 10;
-const CANDIDATES_MIN: usize = 100;
+const MIN_CANDIDATE_NODES_PERCENT: usize = 10;
+const MIN_CANDIDATE_NODES: usize = 100;
 /// Added to each victim's priority before summing, so that no term is negative: math.MaxInt32 + 1.
-const PRIORITY_OFFSET: u64 = 1 << 31;
+const VICTIM_PRIORITY_OFFSET: u64 = 1 << 31;
 
 /// A node and the pods to preempt on it.
 #[derive(Clone, Debug)]
@@ -52,7 +52,7 @@ pub(super) fn pick_candidate(
     attempt: u32,
     mut nodes: Vec<NodeId>,
     cache: &SchedulerCache,
-    machines: &IdVec<NodeId, StaticNodeInfo>,
+    node_infos: &IdVec<NodeId, StaticNodeInfo>,
     cursor: Revision,
     ctx: &Ctx<'_>,
 ) -> Option<PreemptionCandidate> {
@@ -61,11 +61,11 @@ pub(super) fn pick_candidate(
     }
     let object = ctx.store.pods().now(pod);
     let draw = ctx.draw(Purpose::Preemption, ctx.store.pods().name(pod), u64::from(attempt)).below(nodes.len() as u64);
-    let enough = (nodes.len() * CANDIDATES_PERCENT / 100).max(CANDIDATES_MIN);
+    let enough = (nodes.len() * MIN_CANDIDATE_NODES_PERCENT / 100).max(MIN_CANDIDATE_NODES);
     nodes.rotate_left(draw as usize);
     let asked = &ctx.spec.apps[object.app];
     let candidates =
-        nodes.into_iter().filter_map(|node| select_victims(asked, node, cache, &machines[node], cursor, ctx));
+        nodes.into_iter().filter_map(|node| select_victims(asked, node, cache, &node_infos[node], cursor, ctx));
     candidates.take(enough).min_by_key(|(cost, _)| *cost).map(|(_, found)| found)
 }
 
@@ -75,7 +75,7 @@ fn select_victims(
     preemptor: &AppSpec,
     node: NodeId,
     cache: &SchedulerCache,
-    machine: &StaticNodeInfo,
+    node_info: &StaticNodeInfo,
     cursor: Revision,
     ctx: &Ctx<'_>,
 ) -> Option<(PreemptionCost, PreemptionCandidate)> {
@@ -87,8 +87,8 @@ fn select_victims(
     };
     let mut lesser: PodList = ctx.store.pods_on(node).iter().filter_map(known).collect();
     lesser.sort_by_key(|(pod, object)| (std::cmp::Reverse(ctx.spec.apps[object.app].priority), object.created, *pod));
-    lesser.iter().for_each(|(_, object)| subtract_requests(&mut record, &ctx.spec.apps[object.app]));
-    if lesser.is_empty() || insufficient_resource(preemptor, &record, machine).is_some() {
+    lesser.iter().for_each(|(_, object)| subtract_resource_requests(&mut record, &ctx.spec.apps[object.app]));
+    if lesser.is_empty() || insufficient_resource(preemptor, &record, node_info).is_some() {
         return None;
     }
     let (breaking, others) = split_by_pdb_violation(&lesser, cursor, ctx);
@@ -97,9 +97,9 @@ fn select_victims(
     for (breaks, pods) in [(true, breaking), (false, others)] {
         for (pod, object) in pods {
             let app = &ctx.spec.apps[object.app];
-            add_requests(&mut record, app);
-            if insufficient_resource(preemptor, &record, machine).is_some() {
-                subtract_requests(&mut record, app);
+            add_resource_requests(&mut record, app);
+            if insufficient_resource(preemptor, &record, node_info).is_some() {
+                subtract_resource_requests(&mut record, app);
                 found.victims.push(pod);
                 broken += usize::from(breaks);
             }
@@ -107,7 +107,7 @@ fn select_victims(
     }
     let priorities = found.victims.iter().map(|pod| pod_priority(*pod, ctx));
     let highest = priorities.clone().max()?;
-    let sum = priorities.map(|priority| u64::from(priority) + PRIORITY_OFFSET).sum();
+    let sum = priorities.map(|priority| u64::from(priority) + VICTIM_PRIORITY_OFFSET).sum();
     let top = found.victims.iter().filter(|pod| pod_priority(**pod, ctx) == highest);
     let since = top.map(|pod| ctx.store.pods().now(*pod).created).min().unwrap_or(Time::ZERO);
     Some(((broken, highest, sum, found.victims.len(), std::cmp::Reverse(since)), found))
@@ -138,10 +138,12 @@ fn pod_priority(pod: PodId, ctx: &Ctx<'_>) -> u32 {
     ctx.spec.apps[ctx.store.pods().app(pod)].priority
 }
 
-fn subtract_requests(record: &mut CachedNode, app: &AppSpec) {
-    (record.cpu, record.memory, record.pods) = (record.cpu - app.cpu, record.memory - app.memory, record.pods - 1);
+fn subtract_resource_requests(cached_node: &mut CachedNode, app: &AppSpec) {
+    (cached_node.requested_cpu, cached_node.requested_memory, cached_node.pod_count) =
+        (cached_node.requested_cpu - app.cpu, cached_node.requested_memory - app.memory, cached_node.pod_count - 1);
 }
 
-fn add_requests(record: &mut CachedNode, app: &AppSpec) {
-    (record.cpu, record.memory, record.pods) = (record.cpu + app.cpu, record.memory + app.memory, record.pods + 1);
+fn add_resource_requests(cached_node: &mut CachedNode, app: &AppSpec) {
+    (cached_node.requested_cpu, cached_node.requested_memory, cached_node.pod_count) =
+        (cached_node.requested_cpu + app.cpu, cached_node.requested_memory + app.memory, cached_node.pod_count + 1);
 }

@@ -16,7 +16,7 @@ use crate::world::ids::PodId;
 /// Initial back-off after a failed scheduling attempt. It doubles with each attempt. Source:
 /// `DefaultPodInitialBackoffDuration`.
 const BACKOFF_INITIAL: Span = Span::secs(1);
-/// Longest back-off. Source: `DefaultPodMaxBackoffDuration`.
+/// Maximum back-off after a failed scheduling attempt. Source: `DefaultPodMaxBackoffDuration`.
 const BACKOFF_MAX: Span = Span::secs(10);
 /// The back-off queue is flushed this often. Source: `flushBackoffQCompleted`.
 const BACKOFF_FLUSH_INTERVAL: Span = Span::secs(1);
@@ -29,7 +29,7 @@ enum QueueStage {
     BackOff,
     Unschedulable,
     /// The pod is in its scheduling cycle, or its binding is being written.
-    UnderWay,
+    InFlight,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -38,9 +38,9 @@ struct QueuedPod {
     rank: QueueRank,
     attempts: u32,
     /// When the pod's last attempt ended, or when it was first queued.
-    since: Time,
+    waiting_since: Time,
     /// When a flush moves the pod out of the back-off or unschedulable queue.
-    due: Time,
+    flush_at: Time,
 }
 
 /// Orders pods for scheduling: highest priority first, then longest wait.
@@ -57,23 +57,23 @@ pub(super) struct SchedulingQueue {
     pods: BTreeMap<PodId, QueuedPod>,
     active: BTreeSet<QueueRank>,
     /// The pods in back-off that an idle scheduler takes early. Excludes those whose binding failed.
-    early: BTreeSet<QueueRank>,
+    poppable_backoff: BTreeSet<QueueRank>,
     /// Whether an idle scheduler takes pods before their back-off has expired.
-    takes_backed_off: bool,
+    pops_from_backoff: bool,
 }
 
 impl SchedulingQueue {
     pub(super) fn new(pops_from_backoff: bool) -> SchedulingQueue {
-        SchedulingQueue { takes_backed_off: pops_from_backoff, ..SchedulingQueue::default() }
+        SchedulingQueue { pops_from_backoff, ..SchedulingQueue::default() }
     }
-    /// Whether the pod is in the queue, at any stage.
     pub(super) fn contains(&self, pod: PodId) -> bool {
         self.pods.contains_key(&pod)
     }
     /// Adds a new unbound pod to the active queue.
     pub(super) fn add(&mut self, pod: PodId, priority: u32, now: Time) {
         let rank = QueueRank { priority: Reverse(priority), first_queued: now, pod };
-        let waiting = QueuedPod { stage: QueueStage::Active, rank, attempts: 0, since: now, due: Time::NEVER };
+        let waiting =
+            QueuedPod { stage: QueueStage::Active, rank, attempts: 0, waiting_since: now, flush_at: Time::NEVER };
         if self.pods.insert(pod, waiting).is_none() {
             self.active.insert(rank);
         }
@@ -82,14 +82,14 @@ impl SchedulingQueue {
     pub(super) fn remove(&mut self, pod: PodId) {
         if let Some(waiting) = self.pods.remove(&pod) {
             self.active.remove(&waiting.rank);
-            self.early.remove(&waiting.rank);
+            self.poppable_backoff.remove(&waiting.rank);
         }
     }
     /// Takes the next pod to schedule. Also returns its attempt number, starting at 1.
     pub(super) fn pop(&mut self) -> Option<(PodId, u32)> {
-        let QueueRank { pod, .. } = self.active.pop_first().or_else(|| self.early.pop_first())?;
+        let QueueRank { pod, .. } = self.active.pop_first().or_else(|| self.poppable_backoff.pop_first())?;
         let waiting = self.pods.get_mut(&pod)?;
-        waiting.stage = QueueStage::UnderWay;
+        waiting.stage = QueueStage::InFlight;
         waiting.attempts += 1;
         Some((pod, waiting.attempts))
     }
@@ -103,15 +103,15 @@ impl SchedulingQueue {
         max_unschedulable: Span,
     ) -> Option<Time> {
         let waiting = self.pods.get_mut(&pod)?;
-        waiting.since = now;
+        waiting.waiting_since = now;
         if after_error {
             waiting.stage = QueueStage::BackOff;
-            waiting.due = (now + waiting.backoff()).next_tick(Time::ZERO, BACKOFF_FLUSH_INTERVAL);
+            waiting.flush_at = (now + waiting.backoff()).next_tick(Time::ZERO, BACKOFF_FLUSH_INTERVAL);
         } else {
             waiting.stage = QueueStage::Unschedulable;
-            waiting.due = (now + max_unschedulable).next_tick(Time::ZERO, UNSCHEDULABLE_FLUSH_INTERVAL);
+            waiting.flush_at = (now + max_unschedulable).next_tick(Time::ZERO, UNSCHEDULABLE_FLUSH_INTERVAL);
         }
-        Some(waiting.due)
+        Some(waiting.flush_at)
     }
     /// Reactivates the unschedulable pods that a cluster change may help. Pods with back-off remaining move to the
     /// back-off queue and are returned with their flush times.
@@ -121,12 +121,12 @@ impl SchedulingQueue {
             if waiting.stage != QueueStage::Unschedulable || !may_help(*pod) {
                 continue;
             }
-            let until = waiting.since + waiting.backoff();
+            let until = waiting.waiting_since + waiting.backoff();
             if until > now {
                 waiting.stage = QueueStage::BackOff;
-                waiting.due = until.next_tick(Time::ZERO, BACKOFF_FLUSH_INTERVAL);
-                backing_off.push((*pod, waiting.due));
-                self.early.extend(self.takes_backed_off.then_some(waiting.rank));
+                waiting.flush_at = until.next_tick(Time::ZERO, BACKOFF_FLUSH_INTERVAL);
+                backing_off.push((*pod, waiting.flush_at));
+                self.poppable_backoff.extend(self.pops_from_backoff.then_some(waiting.rank));
             } else {
                 waiting.stage = QueueStage::Active;
                 self.active.insert(waiting.rank);
@@ -136,15 +136,15 @@ impl SchedulingQueue {
     }
     /// Moves a pod to the active queue if its flush is due at `now`. Stale flush events are ignored.
     pub(super) fn activate_if_due(&mut self, pod: PodId, now: Time) {
-        let Some(waiting) = self.pods.get_mut(&pod).filter(|waiting| waiting.due == now) else { return };
+        let Some(waiting) = self.pods.get_mut(&pod).filter(|waiting| waiting.flush_at == now) else { return };
         match waiting.stage {
             QueueStage::BackOff | QueueStage::Unschedulable => {
                 waiting.stage = QueueStage::Active;
-                waiting.due = Time::NEVER;
-                self.early.remove(&waiting.rank);
+                waiting.flush_at = Time::NEVER;
+                self.poppable_backoff.remove(&waiting.rank);
                 self.active.insert(waiting.rank);
             }
-            QueueStage::Active | QueueStage::UnderWay => {}
+            QueueStage::Active | QueueStage::InFlight => {}
         }
     }
 }

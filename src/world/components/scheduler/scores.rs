@@ -2,24 +2,24 @@
 //!
 //! Based on the bit-sliced index of O'Neil and Quass, "Improved query performance with variant indexes", SIGMOD 1997.
 
-/// Bits per score. The maximum score is 500: 100 for each of two resource plugins, and 100 at weight 3 for taints.
+/// Bits per node score. The maximum score is 500: 100 for each of two resource plugins, and 100 at weight 3 for taints.
 const SCORE_BITS: usize = 9;
 
 /// The scores of 64 nodes. Each node is identified by one bit of a `u64`.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct BlockScores {
-    /// Bitmask of the feasible nodes. The others have no score.
-    open: u64,
-    digits: [u64; SCORE_BITS],
+    /// Bitmask of the feasible nodes. Infeasible nodes have no score.
+    feasible_nodes: u64,
+    score_bit_slices: [u64; SCORE_BITS],
 }
 
 impl BlockScores {
     pub(super) const fn feasible_mask(&self) -> u64 {
-        self.open
+        self.feasible_nodes
     }
 
     pub(super) fn score_of(&self, node_bit: u64) -> Option<i32> {
-        (self.open & node_bit != 0).then(|| self.best_score_and_nodes(node_bit).0)
+        (self.feasible_nodes & node_bit != 0).then(|| self.best_score_and_nodes(node_bit).0)
     }
 
     pub(super) fn set_score(&mut self, node_bit: u64, score: Option<i32>) {
@@ -28,8 +28,8 @@ impl BlockScores {
             "the simulated scheduler computed a node score that is too large to store"
         );
         let with = |nodes: u64, inside: bool| nodes & !node_bit | (node_bit * u64::from(inside));
-        self.open = with(self.open, score.is_some());
-        for (place, digit) in self.digits.iter_mut().enumerate() {
+        self.feasible_nodes = with(self.feasible_nodes, score.is_some());
+        for (place, digit) in self.score_bit_slices.iter_mut().enumerate() {
             *digit = with(*digit, score.unwrap_or(0) >> place & 1 == 1);
         }
     }
@@ -37,7 +37,7 @@ impl BlockScores {
     /// The highest score among the feasible nodes in the bitmask `node_mask`, and the bitmask of those that have it.
     #[inline]
     pub(super) fn best_score_and_nodes(&self, node_mask: u64) -> (i32, u64) {
-        self.digits.iter().rev().fold((0, node_mask), |(score, node_mask), digit| {
+        self.score_bit_slices.iter().rev().fold((0, node_mask), |(score, node_mask), digit| {
             let ahead = node_mask & digit;
             (2 * score + i32::from(ahead != 0), std::hint::select_unpredictable(ahead != 0, ahead, node_mask))
         })
@@ -53,11 +53,11 @@ mod tests {
     proptest! {
         #[test]
         fn bit_sliced_best_score_matches_a_linear_scan(
-            given in prop::collection::vec((0..64_usize, prop::option::of(prop_oneof![0..=500, 499..=500])), 1..200),
+            node_scores in prop::collection::vec((0..64_usize, prop::option::of(prop_oneof![0..=500, 499..=500])), 1..200),
             asked: u64,
         ) {
             let (mut scores, mut plain) = (BlockScores::default(), [None; 64]);
-            for (node, score) in given {
+            for (node, score) in node_scores {
                 scores.set_score(1 << node, score);
                 plain[node] = score;
             }

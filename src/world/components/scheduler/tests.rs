@@ -11,8 +11,8 @@ use crate::world::testkit::{FakeCluster, small_spec};
 struct Harness {
     fake: FakeCluster,
     schedulers: Schedulers,
-    told: Revision,
-    broken: Option<ApiError>,
+    delivered_revision: Revision,
+    injected_api_error: Option<ApiError>,
 }
 
 impl Harness {
@@ -21,7 +21,7 @@ impl Harness {
         let mut fake = FakeCluster::new(spec, 1);
         let clients: Vec<ClientId> = (0..2).map(|_| fake.watches.add(Revision(1))).collect();
         let schedulers = Schedulers::new(clients);
-        let mut play = Harness { fake, schedulers, told: Revision(0), broken: None };
+        let mut play = Harness { fake, schedulers, delivered_revision: Revision(0), injected_api_error: None };
         for node in 0..nodes {
             play.add_node(ZoneId(node % zones));
         }
@@ -40,7 +40,7 @@ impl Harness {
         let (component, known) = (Component::Scheduler, self.fake.store.lease(Component::Scheduler).1);
         self.apply_to_store(Change::Lease { component, holder: Some((MasterId(0), 0)), known });
         self.schedulers.begin(MasterId(0), &mut self.fake.ctx());
-        self.told = self.fake.store.revision();
+        self.delivered_revision = self.fake.store.revision();
     }
     fn apply_to_store(&mut self, change: Change) {
         self.fake.store.apply(&change, self.fake.now).expect("the test's own write is admitted");
@@ -61,8 +61,8 @@ impl Harness {
     fn run_until(&mut self, end: Span) {
         let end = Time::ZERO + end;
         self.flush_writes();
-        while self.fake.out.queue.next_time().is_some_and(|at| at <= end) {
-            let popped = self.fake.out.queue.pop().expect("one is pending");
+        while self.fake.effects.queue.next_time().is_some_and(|at| at <= end) {
+            let popped = self.fake.effects.queue.pop().expect("one is pending");
             self.fake.now = popped.at;
             if let Event::Scheduler(event) = popped.event {
                 self.schedulers.step(event, &mut self.fake.ctx());
@@ -73,13 +73,13 @@ impl Harness {
     }
     fn flush_writes(&mut self) {
         loop {
-            let requests = std::mem::take(&mut self.fake.out.requests);
+            let requests = std::mem::take(&mut self.fake.effects.requests);
             let news = self.fake.store.revision();
-            if requests.is_empty() && news == self.told {
+            if requests.is_empty() && news == self.delivered_revision {
                 break;
             }
             for request in requests {
-                let result = match self.broken {
+                let result = match self.injected_api_error {
                     Some(error) => Err(error),
                     None => self.fake.store.apply(&request.change, self.fake.now).map(|_| ()),
                 };
@@ -91,7 +91,7 @@ impl Harness {
                 }
             }
             let to = self.fake.store.revision();
-            let from = std::mem::replace(&mut self.told, to);
+            let from = std::mem::replace(&mut self.delivered_revision, to);
             for master in 0..2 {
                 self.fake.watches.cursor_mut(ClientId(master)).revision = to;
                 self.schedulers.heard(MasterId(master), from, to, &mut self.fake.ctx());
@@ -112,13 +112,13 @@ fn spec_with_spread(spread: Spread) -> Spec {
     spec
 }
 
-const WEB: AppId = AppId(0);
+const WEB_APP_ID: AppId = AppId(0);
 
 #[test]
 fn default_topology_spread_distributes_pods_over_nodes() {
     let mut play = Harness::new(spec_with_spread(Spread::Default), 3, 1);
     for _ in 0..9 {
-        play.create_and_place_pod(WEB).expect("there is room");
+        play.create_and_place_pod(WEB_APP_ID).expect("there is room");
     }
     assert_eq!(play.pods_per_node(3), [3, 3, 3]);
 }
@@ -126,18 +126,18 @@ fn default_topology_spread_distributes_pods_over_nodes() {
 #[test]
 fn pod_affinity_puts_all_pods_on_the_first_pods_node() {
     let mut play = Harness::new(spec_with_spread(Spread::Together), 3, 1);
-    let first = play.create_and_place_pod(WEB).expect("there is room");
-    assert!((0..5).all(|_| play.create_and_place_pod(WEB) == Ok(first)));
+    let first = play.create_and_place_pod(WEB_APP_ID).expect("there is room");
+    assert!((0..5).all(|_| play.create_and_place_pod(WEB_APP_ID) == Ok(first)));
 }
 
-/// Required anti-affinity with as many replicas as nodes: a further pod has nowhere to go.
+/// With required anti-affinity and as many replicas as nodes, an additional pod fits on no node.
 #[test]
-fn anti_affinity_leaves_a_pod_unschedulable_when_every_node_has_one() {
+fn anti_affinity_leaves_a_pod_unschedulable_when_every_node_runs_a_replica() {
     let mut play = Harness::new(spec_with_spread(Spread::OnePerHost), 3, 1);
     for _ in 0..3 {
-        play.create_and_place_pod(WEB).expect("there is a free host");
+        play.create_and_place_pod(WEB_APP_ID).expect("there is a free host");
     }
-    let why = play.create_and_place_pod(WEB).expect_err("no host is free");
+    let why = play.create_and_place_pod(WEB_APP_ID).expect_err("no host is free");
     assert_eq!(why.to_string(), "0/3 nodes are available: 3 not matching pod anti-affinity rules");
 }
 
@@ -148,12 +148,12 @@ fn a_terminating_pod_counts_for_anti_affinity_but_not_for_topology_spread() {
     for (spread, fits) in [(Spread::OnePerHost, false), (Spread::Hosts(1), true)] {
         let mut play = Harness::new(spec_with_spread(spread), 2, 1);
         for _ in 0..2 {
-            play.create_and_place_pod(WEB).expect("there is room");
+            play.create_and_place_pod(WEB_APP_ID).expect("there is room");
         }
-        let pod = play.fake.store.pods_of(WEB)[0];
+        let pod = play.fake.store.pods_of(WEB_APP_ID)[0];
         let node = play.node_of(pod);
         play.apply_to_store(Change::DeletePod { pod, grace: None });
-        let placed = play.create_and_place_pod(WEB);
+        let placed = play.create_and_place_pod(WEB_APP_ID);
         assert_eq!(placed.is_ok(), fits, "{spread:?} {placed:?}");
         assert!(!fits || placed.ok() == node);
     }
@@ -164,8 +164,8 @@ fn a_terminating_pod_counts_for_anti_affinity_but_not_for_topology_spread() {
 fn a_cordoned_zone_still_counts_as_a_topology_spread_domain() {
     let mut play = Harness::new(spec_with_spread(Spread::Zones(1)), 3, 3);
     play.apply_to_store(Change::Cordon { node: NodeId(2), unschedulable: true });
-    assert!(play.create_and_place_pod(WEB).is_ok() && play.create_and_place_pod(WEB).is_ok());
-    let why = play.create_and_place_pod(WEB).expect_err("the skew would be 2");
+    assert!(play.create_and_place_pod(WEB_APP_ID).is_ok() && play.create_and_place_pod(WEB_APP_ID).is_ok());
+    let why = play.create_and_place_pod(WEB_APP_ID).expect_err("the skew would be 2");
     assert_eq!((why.by(Filter::Spread), why.by(Filter::Cordoned)), (2, 1));
     assert_eq!(why.to_string(), "0/3 nodes are available: 1 cordoned, 2 not matching topology spread constraints");
 }
@@ -176,10 +176,10 @@ fn node_capacity_is_consumed_by_requests_not_by_usage() {
     small.apps.iter_mut().for_each(|app| app.cpu = 1500);
     let mut play = Harness::new(small, 2, 1);
     for _ in 0..4 {
-        play.create_and_place_pod(WEB).expect("two on each of 4000 millicores");
+        play.create_and_place_pod(WEB_APP_ID).expect("two on each of 4000 millicores");
     }
     assert_eq!(
-        play.create_and_place_pod(WEB).expect_err("full").to_string(),
+        play.create_and_place_pod(WEB_APP_ID).expect_err("full").to_string(),
         "0/2 nodes are available: 2 with insufficient cpu"
     );
 }
@@ -190,9 +190,9 @@ fn prefer_no_schedule_nodes_are_avoided_but_not_forbidden() {
     for node in [0, 1] {
         play.apply_to_store(Change::PreferNoSchedule { node: NodeId(node), tainted: true });
     }
-    assert!((0..5).all(|_| play.create_and_place_pod(WEB) == Ok(NodeId(2))));
+    assert!((0..5).all(|_| play.create_and_place_pod(WEB_APP_ID) == Ok(NodeId(2))));
     play.apply_to_store(Change::Cordon { node: NodeId(2), unschedulable: true });
-    assert!(play.create_and_place_pod(WEB).is_ok());
+    assert!(play.create_and_place_pod(WEB_APP_ID).is_ok());
 }
 
 #[test]
@@ -200,10 +200,10 @@ fn no_pod_is_scheduled_on_a_tainted_or_missing_node() {
     let mut play = Harness::new(spec_with_spread(Spread::Default), 3, 1);
     play.apply_to_store(Change::NodeTaints { node: NodeId(0), no_schedule: true, no_execute: false });
     play.apply_to_store(Change::DeleteNode { node: NodeId(1) });
-    assert_eq!(play.create_and_place_pod(WEB), Ok(NodeId(2)));
+    assert_eq!(play.create_and_place_pod(WEB_APP_ID), Ok(NodeId(2)));
     play.apply_to_store(Change::NodeTaints { node: NodeId(2), no_schedule: true, no_execute: true });
     assert_eq!(
-        play.create_and_place_pod(WEB).expect_err("none left").to_string(),
+        play.create_and_place_pod(WEB_APP_ID).expect_err("none left").to_string(),
         "0/2 nodes are available: 2 with an untolerated taint"
     );
 }
@@ -212,13 +212,13 @@ fn no_pod_is_scheduled_on_a_tainted_or_missing_node() {
 fn pods_are_scheduled_one_after_the_other() {
     let mut play = Harness::new(spec_with_spread(Spread::Default), 3, 1);
     play.elect_leader();
-    let pods: Vec<PodId> = (0..10).map(|_| play.create_pod(WEB)).collect();
+    let pods: Vec<PodId> = (0..10).map(|_| play.create_pod(WEB_APP_ID)).collect();
     // Each scheduling cycle takes 2 ms.
     play.run_until(Span::millis(11));
     assert_eq!(pods.iter().filter(|pod| play.node_of(**pod).is_some()).count(), 5);
     play.run_until(Span::secs(1));
     assert!(pods.iter().all(|pod| play.node_of(*pod).is_some()));
-    assert!(play.fake.out.queue.is_empty(), "quiet again");
+    assert!(play.fake.effects.queue.is_empty(), "quiet again");
 }
 
 /// `scheduling_queue.go`: an unschedulable pod waits for a cluster event. After an uncordon, it is retried once its
@@ -228,7 +228,7 @@ fn an_unschedulable_pod_waits_for_an_uncordon_and_its_back_off() {
     let mut play = Harness::new(spec_with_spread(Spread::Default), 1, 1);
     play.apply_to_store(Change::Cordon { node: NodeId(0), unschedulable: true });
     play.elect_leader();
-    let pod = play.create_pod(WEB);
+    let pod = play.create_pod(WEB_APP_ID);
     play.run_until(Span::millis(200));
     assert_eq!(play.node_of(pod), None);
     play.apply_to_store(Change::Cordon { node: NodeId(0), unschedulable: false });
@@ -246,15 +246,15 @@ fn two_pods_pending_on_one_node(minor: u16) -> (Harness, [PodId; 2]) {
     let mut play = Harness::new(spec, 1, 1);
     play.apply_to_store(Change::Cordon { node: NodeId(0), unschedulable: true });
     play.elect_leader();
-    let older = play.create_pod(WEB);
+    let older = play.create_pod(WEB_APP_ID);
     play.run_until(Span::secs(1_500));
-    let newer = play.create_pod(WEB);
+    let newer = play.create_pod(WEB_APP_ID);
     play.run_until(Span::secs(1_520));
     (play, [older, newer])
 }
 
 #[test]
-fn updates_of_a_cordoned_node_do_not_change_which_pending_pod_gets_it() {
+fn updates_of_a_cordoned_node_do_not_change_which_pending_pod_is_scheduled_on_it() {
     for minor in [28, 34] {
         let (mut play, pods) = two_pods_pending_on_one_node(minor);
         for (no_schedule, end) in [(true, 1_521), (false, 1_526)] {
@@ -269,13 +269,13 @@ fn updates_of_a_cordoned_node_do_not_change_which_pending_pod_gets_it() {
 
 /// Source: `active_queue.go`, feature gate `SchedulerPopFromBackoffQ`.
 #[test]
-fn an_idle_scheduler_takes_every_pod_in_back_off_from_1_33() {
+fn an_idle_scheduler_pops_pods_from_the_backoff_queue_from_1_33() {
     let mut spec = spec_with_spread(Spread::Default);
     spec.control_plane.from = Version::new(1, 33, 0);
     let mut play = Harness::new(spec, 1, 1);
     play.apply_to_store(Change::Cordon { node: NodeId(0), unschedulable: true });
     play.elect_leader();
-    let pods = [(); 3].map(|()| play.create_pod(WEB));
+    let pods = [(); 3].map(|()| play.create_pod(WEB_APP_ID));
     play.run_until(Span::millis(200));
     play.apply_to_store(Change::Cordon { node: NodeId(0), unschedulable: false });
     play.run_until(Span::millis(250));
@@ -288,20 +288,20 @@ fn unschedulable_pods_are_retried_after_a_minute_up_to_1_23() {
     let mut play = Harness::new(spec_with_spread(Spread::Default), 1, 1);
     play.apply_to_store(Change::Cordon { node: NodeId(0), unschedulable: true });
     play.elect_leader();
-    play.create_pod(WEB);
+    play.create_pod(WEB_APP_ID);
     play.run_until(Span::secs(1));
-    assert_eq!(play.fake.out.queue.next_time(), Some(Time::ZERO + Span::secs(90)));
+    assert_eq!(play.fake.effects.queue.next_time(), Some(Time::ZERO + Span::secs(90)));
 }
 
 #[test]
 fn a_failed_binding_releases_the_assumed_pod_and_is_retried() {
     let mut play = Harness::new(spec_with_spread(Spread::OnePerHost), 1, 1);
     play.elect_leader();
-    play.broken = Some(ApiError::Unavailable);
-    let pod = play.create_pod(WEB);
+    play.injected_api_error = Some(ApiError::Unavailable);
+    let pod = play.create_pod(WEB_APP_ID);
     play.run_until(Span::millis(500));
     assert_eq!(play.node_of(pod), None);
-    play.broken = None;
+    play.injected_api_error = None;
     play.run_until(Span::secs(3));
     assert_eq!(play.node_of(pod), Some(NodeId(0)));
 }
@@ -312,7 +312,7 @@ fn a_new_leader_schedules_the_pending_pods() {
     play.elect_leader();
     play.run_until(Span::secs(100));
     play.schedulers.signal(MasterId(0), Signal::Kill, &mut play.fake.ctx());
-    let pod = play.create_pod(WEB);
+    let pod = play.create_pod(WEB_APP_ID);
     play.run_until(Span::secs(110));
     assert_eq!(play.node_of(pod), None);
     play.run_until(Span::secs(130));
@@ -325,7 +325,7 @@ fn a_thousand_pods_fill_a_hundred_nodes_evenly_across_zones() {
     many.apps.iter_mut().for_each(|app| app.replicas = 1000);
     let mut play = Harness::new(many, 120, 3);
     for _ in 0..960 {
-        play.create_and_place_pod(WEB).expect("there is room");
+        play.create_and_place_pod(WEB_APP_ID).expect("there is room");
     }
     let counts = play.pods_per_node(120);
     assert!(counts.iter().all(|count| (7..=9).contains(count)), "{counts:?}");

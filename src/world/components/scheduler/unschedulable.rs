@@ -50,7 +50,7 @@ impl Filter {
         Filter::Affinity,
     ];
 
-    /// Describes the nodes that this filter rejects. Follows a count in a message.
+    /// Describes the nodes that this filter rejects, worded to follow a node count, as in `2 cordoned`.
     pub(crate) const fn describe_rejected_nodes(self) -> &'static str {
         match self {
             Filter::Cordoned => "cordoned",
@@ -77,16 +77,16 @@ pub struct Unschedulable {
     pub nodes: u32,
     /// The zone of the pod's volume, if it has one.
     pub volume: Option<ZoneId>,
-    pub(super) failed: [u32; Filter::ALL.len()],
+    pub(super) rejected_by_filter: [u32; Filter::ALL.len()],
 }
 
 impl Unschedulable {
-    /// How many nodes this filter ruled out.
+    /// The number of nodes that `filter` rejected.
     pub fn by(&self, filter: Filter) -> u32 {
-        self.failed[filter as usize]
+        self.rejected_by_filter[filter as usize]
     }
     pub(super) fn count_rejection(&mut self, filter: Filter) {
-        self.failed[filter as usize] += 1;
+        self.rejected_by_filter[filter as usize] += 1;
     }
 }
 

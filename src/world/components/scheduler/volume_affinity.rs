@@ -2,7 +2,7 @@
 //!
 //! Source: `pkg/scheduler/framework/plugins/volumebinding`: the volume's node affinity, to a zone or to one node.
 
-use super::record::StaticNodeInfo;
+use super::cached_node::StaticNodeInfo;
 use super::unschedulable::Filter;
 use crate::world::ids::{NodeId, PodId, ZoneId};
 use crate::world::messages::effects::Ctx;
@@ -21,14 +21,13 @@ impl VolumeAffinity {
         VolumeAffinity { zone, node: ctx.store.local_volume(pod).map(|volume| volume.node) }
     }
 
-    /// Whether the volume allows every node.
     pub(super) fn allows_any_node(self) -> bool {
         self == VolumeAffinity::default()
     }
 
     /// The filter that rejects `node` because of the volume, if any.
-    pub(super) fn rejecting_filter(self, node: NodeId, machine: &StaticNodeInfo) -> Option<Filter> {
-        if self.zone.is_some_and(|zone| zone != machine.site.zone) {
+    pub(super) fn rejecting_filter(self, node: NodeId, node_info: &StaticNodeInfo) -> Option<Filter> {
+        if self.zone.is_some_and(|zone| zone != node_info.location.zone) {
             Some(Filter::VolumeZone)
         } else {
             self.node.is_some_and(|own| own != node).then_some(Filter::VolumeNode)

@@ -13,12 +13,12 @@ use crate::world::store::Endpoint;
 enum ClusterAction {
     Terminate(usize),
     Kill(usize),
-    Sandbox(usize, bool),
+    SetSandbox(usize, bool),
     Start(usize),
-    Link(usize, bool),
-    Power(usize, bool),
-    Endpoint(usize, Endpoint),
-    Program,
+    SetNetworkLink(usize, bool),
+    SetPower(usize, bool),
+    SetEndpoint(usize, Endpoint),
+    SyncProxyRules,
     NewPod(usize),
 }
 
@@ -27,12 +27,12 @@ fn any_actions() -> impl Strategy<Value = Vec<(u64, ClusterAction)>> {
     let act = prop_oneof![
         3 => (0..3_usize).prop_map(ClusterAction::Terminate),
         2 => (0..3_usize).prop_map(ClusterAction::Kill),
-        2 => (0..3_usize, any::<bool>()).prop_map(|(pod, there)| ClusterAction::Sandbox(pod, there)),
+        2 => (0..3_usize, any::<bool>()).prop_map(|(pod, there)| ClusterAction::SetSandbox(pod, there)),
         2 => (0..3_usize).prop_map(ClusterAction::Start),
-        2 => (0..4_usize, any::<bool>()).prop_map(|(node, on)| ClusterAction::Link(node, on)),
-        1 => (0..4_usize, any::<bool>()).prop_map(|(node, on)| ClusterAction::Power(node, on)),
-        3 => (0..3_usize, endpoint).prop_map(|(pod, endpoint)| ClusterAction::Endpoint(pod, endpoint)),
-        3 => Just(ClusterAction::Program),
+        2 => (0..4_usize, any::<bool>()).prop_map(|(node, on)| ClusterAction::SetNetworkLink(node, on)),
+        1 => (0..4_usize, any::<bool>()).prop_map(|(node, on)| ClusterAction::SetPower(node, on)),
+        3 => (0..3_usize, endpoint).prop_map(|(pod, endpoint)| ClusterAction::SetEndpoint(pod, endpoint)),
+        3 => Just(ClusterAction::SyncProxyRules),
         1 => (0..3_usize).prop_map(ClusterAction::NewPod),
     ];
     prop::collection::vec((0..1_500_u64, act), 1..30)
@@ -68,7 +68,7 @@ fn any_spec() -> impl Strategy<Value = Spec> {
 }
 
 fn apply_action(harness: &mut Harness, now: u64, action: ClusterAction) {
-    let node = |harness: &Harness, i: usize| if i == 3 { harness.client } else { harness.workers[i] };
+    let node = |harness: &Harness, i: usize| if i == 3 { harness.client_node } else { harness.workers[i] };
     match action {
         ClusterAction::Terminate(i) => {
             let pod = harness.pods[i];
@@ -78,7 +78,7 @@ fn apply_action(harness: &mut Harness, now: u64, action: ClusterAction) {
             let pod = harness.pods[i];
             harness.act_at(now, |traffic, ctx| traffic.sigkill(pod, ctx));
         }
-        ClusterAction::Sandbox(i, there) => {
+        ClusterAction::SetSandbox(i, there) => {
             let pod = harness.pods[i];
             harness.act_at(now, |traffic, ctx| traffic.sandbox(pod, there, ctx));
         }
@@ -90,10 +90,10 @@ fn apply_action(harness: &mut Harness, now: u64, action: ClusterAction) {
                 traffic.container_started(pod, ctx);
             });
         }
-        ClusterAction::Link(i, on) => harness.set_network_link(node(harness, i), on, now),
-        ClusterAction::Power(i, on) => harness.set_power(node(harness, i), on, now),
-        ClusterAction::Endpoint(i, endpoint) => harness.set_endpoint(harness.pods[i], endpoint),
-        ClusterAction::Program => harness.sync_client_rules(now),
+        ClusterAction::SetNetworkLink(i, on) => harness.set_network_link(node(harness, i), on, now),
+        ClusterAction::SetPower(i, on) => harness.set_power(node(harness, i), on, now),
+        ClusterAction::SetEndpoint(i, endpoint) => harness.set_endpoint(harness.pods[i], endpoint),
+        ClusterAction::SyncProxyRules => harness.sync_client_rules(now),
         ClusterAction::NewPod(i) => harness.pods[i] = harness.add_ready_pod(i, now),
     }
 }

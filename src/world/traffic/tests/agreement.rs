@@ -7,7 +7,7 @@ use crate::world::ids::AppId;
 use crate::world::messages::fact::Loss;
 use crate::world::spec::{Arrivals, Connections, OnSigterm, Settling, Spec};
 
-const SEEDS: u32 = 300;
+const SEEDS_PER_MODE: u32 = 300;
 
 /// Returns the mean and variance, over `seeds`, of refused, reset, black-holed and sent requests.
 fn request_count_moments(spec: &Spec, seeds: std::ops::Range<u32>) -> [(f64, f64); 4] {
@@ -51,10 +51,10 @@ fn assert_simulation_modes_agree(
             change(spec, group);
         })
     };
-    let counts = request_count_moments(&spec(Settling::Interval), 0..SEEDS);
-    let calls = request_count_moments(&spec(Settling::PerRequest), SEEDS..2 * SEEDS);
+    let counts = request_count_moments(&spec(Settling::Interval), 0..SEEDS_PER_MODE);
+    let calls = request_count_moments(&spec(Settling::PerRequest), SEEDS_PER_MODE..2 * SEEDS_PER_MODE);
     for (place, (one, other)) in counts.into_iter().zip(calls).enumerate() {
-        let error = libm::sqrt((one.1 + other.1) / f64::from(SEEDS));
+        let error = libm::sqrt((one.1 + other.1) / f64::from(SEEDS_PER_MODE));
         let z = (one.0 - other.0) / error.max(1e-9);
         // With 24 comparisons of means across six settings, a limit of 3.5 standard errors gives one false alarm in 90.
         assert!(z.abs() < 3.5, "means of {place}: {one:?} against {other:?}, z = {z}");
@@ -64,7 +64,7 @@ fn assert_simulation_modes_agree(
         // The relative variance of a Poisson sample's variance is (1/mean + 2)/(n-1). It is doubled for heavier tails.
         let ratio = one.1.max(0.05) / other.1.max(0.05);
         let of_one = |mean: f64| 1.0 / mean.max(0.05) + 2.0;
-        let wide = 3.5 * libm::sqrt(2.0 * (of_one(one.0) + of_one(other.0)) / f64::from(SEEDS));
+        let wide = 3.5 * libm::sqrt(2.0 * (of_one(one.0) + of_one(other.0)) / f64::from(SEEDS_PER_MODE));
         assert!((libm::log(ratio)).abs() < wide, "variances of {place}: {one:?} against {other:?}");
     }
 }

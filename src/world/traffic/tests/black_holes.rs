@@ -55,7 +55,7 @@ fn each_black_holed_keep_alive_connection_loses_one_request() {
     scene.sync_client_rules(9_000);
     scene.set_network_link(node, false, 10_000);
     let ledger = scene.finish(60_000);
-    // At most the 20 pooled connections, plus a few in-flight requests.
+    // The black hole loses at most one request on each of the 20 pooled connections, plus a few in-flight requests.
     let lost = ledger.lost_by(Loss::BlackHole);
     assert!((1..=20 + 15).contains(&lost), "{lost}");
     assert_eq!(ledger.lost_in_all(), lost);
@@ -76,7 +76,7 @@ fn restoring_the_network_link_ends_the_losses() {
 #[test]
 fn a_disconnected_client_loses_all_requests_and_a_powered_off_one_sends_none() {
     let mut scene = Harness::new(spec_with_one_group(|_, _| {}), 5, 3);
-    let client = scene.client;
+    let client = scene.client_node;
     scene.set_network_link(client, false, 10_000);
     let unlinked = lost_so_far(&mut scene, 20_000);
     scene.set_power(client, false, 20_000);
@@ -106,7 +106,7 @@ fn streams_are_dropped_by_an_exit_but_reconnect_after_a_graceful_drain() {
     let drain = run(OnSigterm::Drain);
     assert_eq!((drain.in_flight, drain.lost_in_all()), (40, 0));
     assert!(drain.ok > 0);
-    // Go's Shutdown does not end streams: SIGKILL does.
+    // Go's `Server.Shutdown` does not close open streams, so they are dropped at SIGKILL.
     let close = run(OnSigterm::CloseIdle);
     assert!(close.lost_by(Loss::StreamDropped) > 0);
 }

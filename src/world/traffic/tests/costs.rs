@@ -17,7 +17,7 @@ fn the_event_count_does_not_grow_with_the_request_rate() {
         let new = scene.add_ready_pod(0, 20_000);
         scene.sync_client_rules(25_000);
         assert!(scene.traffic.serving(new) == crate::world::tables::serving::Serving::Open);
-        (scene.finish(600_000).sent, scene.steps)
+        (scene.finish(600_000).sent, scene.events_processed)
     };
     let (slow, fast) = (steps(100), steps(1_000_000));
     assert!(fast.1 <= slow.1, "{} events, {} at the low rate", fast.1, slow.1);
@@ -35,7 +35,7 @@ fn an_unchanged_workload_schedules_no_events_at_any_request_rate() {
         });
         let mut scene = Harness::new(spec, 1, 4);
         scene.run_until(3_600_000);
-        assert_eq!((scene.steps, scene.fake.out.queue.pushed()), (0, 0));
+        assert_eq!((scene.events_processed, scene.fake.effects.queue.pushed()), (0, 0));
         let ledger = scene.finish(3_600_000);
         assert_eq!((ledger.lost_in_all(), ledger.abandoned), (0, 0));
         // Expect 1,000,000 requests per second times 5.5 ms in flight, within five standard deviations.
@@ -65,7 +65,7 @@ fn a_rate_wave_takes_sixteen_events_per_period_and_a_rate_step_takes_one() {
     });
     let mut scene = Harness::new(spec, 1, 4);
     let ledger = scene.finish(16 * 60_000 - 1);
-    assert_eq!(scene.steps, 15 + 1);
+    assert_eq!(scene.events_processed, 15 + 1);
     // Expect 90 s at 100 requests per second and the rest at 200. The tolerance covers the wave during the first 90 s.
     assert!(ledger.sent.abs_diff(100 * 90 + 200 * 870) < 1_500, "{}", ledger.sent);
 }

@@ -9,14 +9,14 @@ use crate::world::spec::{Arrivals, Connections, GroupSpec, OnSigterm, Spec};
 use crate::world::store::Endpoint;
 use crate::world::testkit::fixed_ms;
 
-const SEEDS: u64 = 400;
+const SEED_COUNT: u64 = 400;
 
-/// Builds a spec with 200 evenly spaced requests per second that take 5 ms each, or `busy` under CPU contention.
-fn contention_spec(busy: Option<Dist>, change: impl FnOnce(&mut Spec, &mut GroupSpec)) -> Spec {
+/// Builds a spec with 200 evenly spaced requests per second that take 5 ms each, or `contended_latency` under CPU contention.
+fn contention_spec(contended_latency: Option<Dist>, change: impl FnOnce(&mut Spec, &mut GroupSpec)) -> Spec {
     spec_with_one_group(|spec, group| {
         set_on_sigterm(spec, OnSigterm::Exit);
         let app = &mut spec.apps[AppId(0)];
-        (app.latency, app.latency_busy, app.reaction) = (fixed_ms(5), busy, fixed_ms(0));
+        (app.latency, app.latency_busy, app.reaction) = (fixed_ms(5), contended_latency, fixed_ms(0));
         (group.arrivals, group.idempotent) = (Arrivals::Constant, false);
         set_rate(group, 200);
         change(spec, group);
@@ -27,7 +27,7 @@ fn contention_spec(busy: Option<Dist>, change: impl FnOnce(&mut Spec, &mut Group
 /// `contention_lead_ms` ms before the exit until 10.4 s, and the client's rules are updated after 50 ms.
 fn mean_resets_and_refusals(spec: &Spec, contention_lead_ms: u64) -> (f64, f64) {
     let (mut cut, mut refused) = (0, 0);
-    for seed in 0..SEEDS {
+    for seed in 0..SEED_COUNT {
         let mut scene = Harness::new(spec.clone(), seed, 4);
         if contention_lead_ms > 0 {
             scene.act_at(10_000 - contention_lead_ms, |traffic, ctx| traffic.processors_work(at_ms(10_400), ctx));
@@ -37,7 +37,7 @@ fn mean_resets_and_refusals(spec: &Spec, contention_lead_ms: u64) -> (f64, f64) 
         cut += ledger.lost_by(Loss::Reset);
         refused += ledger.lost_by(Loss::Refused);
     }
-    (cut as f64 / SEEDS as f64, refused as f64 / SEEDS as f64)
+    (cut as f64 / SEED_COUNT as f64, refused as f64 / SEED_COUNT as f64)
 }
 
 #[test]
@@ -84,7 +84,7 @@ fn cpu_contention_ends_with_the_last_overlapping_busy_period() {
     assert!(scene.traffic.is_cpu_contended());
     scene.run_until(2_500);
     assert!(!scene.traffic.is_cpu_contended());
-    assert_eq!(scene.steps, 2, "the one that came to nothing costs no event");
+    assert_eq!(scene.events_processed, 2, "the one that came to nothing costs no event");
 }
 
 #[test]
@@ -98,7 +98,9 @@ fn a_graceful_exit_waits_for_the_slow_requests() {
         let pod = scene.pods[0];
         scene.set_endpoint(pod, Endpoint::Absent);
         scene.act_at(10_000, |traffic, ctx| traffic.sigterm(pod, ctx));
-        while scene.traffic.serving(pod) == crate::world::tables::serving::Serving::Closing || scene.steps == 0 {
+        while scene.traffic.serving(pod) == crate::world::tables::serving::Serving::Closing
+            || scene.events_processed == 0
+        {
             let next = scene.fake.now + Span::millis(1);
             scene.run_until(next.nanos() / 1_000_000);
         }

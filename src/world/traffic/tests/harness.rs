@@ -16,10 +16,10 @@ pub(super) struct Harness {
     pub(super) traffic: Traffic,
     pub(super) pods: Vec<PodId>,
     pub(super) workers: Vec<NodeId>,
-    pub(super) client: NodeId,
-    pub(super) facts: Vec<Fact>,
+    pub(super) client_node: NodeId,
+    pub(super) trace_events: Vec<Fact>,
     pub(super) notices: Vec<Notice>,
-    pub(super) steps: u64,
+    pub(super) events_processed: u64,
 }
 
 /// Returns the small test spec with one client group that opens 100 new connections per second, modified by `change`.
@@ -61,12 +61,21 @@ impl Harness {
         let ready = pods.iter().map(|pod| (*pod, Endpoint::Ready)).collect();
         apply_to_store(&mut fake, &Change::Endpoints { app: AppId(0), pods: ready });
         for node in nodes.clone() {
-            fake.rules.set(node, fake.store.revision());
+            fake.proxy_rules.set(node, fake.store.revision());
         }
         let traffic = Traffic::begin(&mut fake.ctx());
         let client = nodes.pop().expect("the client's node is the last");
         let (facts, notices) = (Vec::new(), Vec::new());
-        let mut scene = Harness { fake, traffic, pods, workers: nodes, client, facts, notices, steps: 0 };
+        let mut scene = Harness {
+            fake,
+            traffic,
+            pods,
+            workers: nodes,
+            client_node: client,
+            trace_events: facts,
+            notices,
+            events_processed: 0,
+        };
         let workers = scene.workers.clone();
         scene.act_at(0, |traffic, ctx| {
             for (slot, node) in workers.into_iter().enumerate() {
@@ -82,7 +91,7 @@ impl Harness {
         self.flush_effects();
     }
     fn flush_effects(&mut self) {
-        let notices = std::mem::take(&mut self.fake.out.notices);
+        let notices = std::mem::take(&mut self.fake.effects.notices);
         for notice in &notices {
             if let Notice::Serves(pod, serving) = *notice {
                 self.fake.serving.set(pod, serving);
@@ -90,19 +99,19 @@ impl Harness {
             }
         }
         self.notices.extend(notices);
-        self.facts.append(&mut self.fake.out.facts);
+        self.trace_events.append(&mut self.fake.effects.facts);
         for ledger in self.traffic.ledgers().iter() {
             assert!(ledger.is_balanced(), "{ledger:?}");
         }
     }
     /// Processes all events up to `millis`.
     pub(super) fn run_until(&mut self, millis: u64) {
-        while self.fake.out.queue.next_time().is_some_and(|next| next <= at_ms(millis)) {
-            let popped = self.fake.out.queue.pop().expect("there is a next one");
+        while self.fake.effects.queue.next_time().is_some_and(|next| next <= at_ms(millis)) {
+            let popped = self.fake.effects.queue.pop().expect("there is a next one");
             self.fake.now = popped.at;
             let Event::Traffic(event) = popped.event else { panic!("only traffic is on this fake") };
             self.traffic.step(event, &mut self.fake.ctx());
-            self.steps += 1;
+            self.events_processed += 1;
             self.flush_effects();
         }
         self.fake.now = at_ms(millis);
@@ -112,12 +121,12 @@ impl Harness {
     }
     /// Syncs the client node's rules with the EndpointSlices at `millis`.
     pub(super) fn sync_client_rules(&mut self, millis: u64) {
-        self.sync_node_rules(self.client, millis);
+        self.sync_node_rules(self.client_node, millis);
     }
     pub(super) fn sync_node_rules(&mut self, node: NodeId, millis: u64) {
         self.run_until(millis);
-        let (from, to) = (self.fake.rules.revision(node), self.fake.store.revision());
-        self.fake.rules.set(node, to);
+        let (from, to) = (self.fake.proxy_rules.revision(node), self.fake.store.revision());
+        self.fake.proxy_rules.set(node, to);
         self.act_at(millis, |traffic, ctx| traffic.rules_changed(node, from, to, ctx));
     }
     /// Adds a pod that is a ready endpoint but is not yet in any node's rules.
@@ -167,9 +176,9 @@ impl Harness {
 
 fn add_node(fake: &mut FakeCluster) -> NodeId {
     let node = fake.net.add(true);
-    assert_eq!(fake.rules.add(), node);
+    assert_eq!(fake.proxy_rules.add(), node);
     assert_eq!(fake.store.add_machine(NodeObject::unregistered()), node);
-    assert_eq!(fake.rules.revision(node), Revision(0));
+    assert_eq!(fake.proxy_rules.revision(node), Revision(0));
     node
 }
 

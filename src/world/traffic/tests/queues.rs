@@ -28,7 +28,7 @@ fn an_overloaded_workload_times_out_almost_every_request() {
 }
 
 #[test]
-fn a_retry_finds_another_pod_three_times_in_four() {
+fn a_retry_reaches_a_healthy_pod_three_times_in_four() {
     for settling in [Settling::Interval, Settling::PerRequest] {
         let lost = |retries| {
             let spec = spec_with_one_group(|spec, group| {

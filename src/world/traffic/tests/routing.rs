@@ -68,7 +68,7 @@ fn a_service_without_endpoints_refuses_at_once() {
 fn only_newer_kube_proxies_fall_back_to_terminating_endpoints() {
     let lost = |version| {
         let mut scene = Harness::new(spec_with_one_group(|_, _| {}), 2, 1);
-        let client = scene.client;
+        let client = scene.client_node;
         apply_to_store(&mut scene.fake, &Change::RegisterNode { node: client, version });
         scene.set_endpoint(scene.pods[0], Endpoint::Terminating);
         scene.sync_client_rules(10_000);
@@ -91,7 +91,7 @@ fn a_load_balancer_without_targets_loses_every_request() {
 fn a_node_without_a_local_pod_drops_requests_under_the_local_policy() {
     let lost = |policy| {
         let mut scene = with_external_clients(policy);
-        let (bare, node) = (scene.client, scene.workers[0]);
+        let (bare, node) = (scene.client_node, scene.workers[0]);
         set_targets(&mut scene, 0, vec![Target::Node(bare), Target::Node(node)]);
         scene.finish(10_000).lost_by(Loss::BlackHole)
     };
@@ -115,7 +115,7 @@ fn a_pod_target_needs_no_kube_proxy_rules() {
 #[test]
 fn an_unreachable_target_node_black_holes_its_share_of_requests() {
     let mut scene = with_external_clients(ExternalPolicy::Cluster);
-    let (bare, node) = (scene.client, scene.workers[0]);
+    let (bare, node) = (scene.client_node, scene.workers[0]);
     set_targets(&mut scene, 0, vec![Target::Node(bare), Target::Node(node)]);
     scene.set_network_link(bare, false, 10_000);
     let ledger = scene.finish(20_000);

@@ -8,7 +8,7 @@ use crate::base::Span;
 use crate::strategy::actor::NotYet;
 use crate::strategy::machinery::parts::WATCHES;
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, ExitResult, PollSchedule, RunningCommand, StartResult, continue_with,
+    CommandContext, CommandError, ExitResult, PollSchedule, RunningCommand, StartResult, continue_as_running_command,
 };
 use crate::strategy::runbook::tools::arguments::{Arguments, UsageError};
 use crate::world::ids::PodId;
@@ -22,7 +22,7 @@ const SHORTEST_GRACE_PERIOD: Span = Span::secs(1);
 pub(crate) struct DeleteCommand {
     selection: ObjectSelection,
     /// Overrides the pods' grace period. Zero removes a Pod object at once.
-    grace: Option<Span>,
+    grace_period: Option<Span>,
     waits: bool,
     timeout: Option<Span>,
     ignores_missing: bool,
@@ -43,7 +43,7 @@ pub(super) fn parse(arguments: &mut Arguments, namespace: String) -> Result<Dele
     let (ignores_missing, has_all) =
         (arguments.take_bool_flag(&["--ignore-not-found"])?, arguments.take_bool_flag(&["--all"])?);
     let selection = ObjectSelection::parse(arguments, namespace, &[ResourceKind::Pod])?.require_name_or_all(has_all)?;
-    Ok(DeleteCommand { selection, grace, waits, timeout, ignores_missing })
+    Ok(DeleteCommand { selection, grace_period: grace, waits, timeout, ignores_missing })
 }
 
 /// The length of the random suffix in a pod's name. Source: kubernetes apiserver pkg/storage/names, `randomLength`.
@@ -63,53 +63,55 @@ impl DeleteCommand {
                 failure.with_fix("use -l app=NAME, or a name that `kubectl get pods` shows in `rollproof shell`")
             );
         }
-        // kubectl deletes the pods that exist even if another name is wrong.
+        // kubectl deletes the named pods that exist even if another named pod does not.
         let missing = self.selection.pods(context).err().filter(|_| !self.ignores_missing);
-        continue_with(RunningDelete {
-            grace: self.grace,
+        continue_as_running_command(RunningDelete {
+            grace_period: self.grace_period,
             to_await: if self.waits { pods.clone() } else { Vec::new() },
             to_delete: pods.into(),
-            order: None,
-            watch: PollSchedule::new(context.turn.now(), WATCHES, self.timeout),
-            missing,
+            request_id: None,
+            poll_schedule: PollSchedule::new(context.actor_context.now(), WATCHES, self.timeout),
+            not_found_error: missing,
         })
     }
 }
 
 #[derive(Clone, Debug)]
 struct RunningDelete {
-    grace: Option<Span>,
+    grace_period: Option<Span>,
     to_delete: VecDeque<PodId>,
     /// The ID of the request for the first pod in `to_delete`, once it is sent.
-    order: Option<u32>,
+    request_id: Option<u32>,
     /// The pods that must be gone before the command returns.
     to_await: Vec<PodId>,
-    watch: PollSchedule,
-    /// The error for a name that no pod has.
-    missing: Option<CommandError>,
+    poll_schedule: PollSchedule,
+    /// The NotFound error to report if the command names a pod that does not exist.
+    not_found_error: Option<CommandError>,
 }
 
 impl RunningCommand for RunningDelete {
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
         while let Some(&pod) = self.to_delete.front() {
-            let order =
-                *self.order.get_or_insert_with(|| context.turn.give(Command::Delete { pod, grace: self.grace }));
-            match context.turn.answer(order)? {
+            let order = *self
+                .request_id
+                .get_or_insert_with(|| context.actor_context.give(Command::Delete { pod, grace: self.grace_period }));
+            match context.actor_context.answer(order)? {
                 Ok(()) | Err(ApiError::NotFound) => {}
                 Err(error) => return Some(Err(CommandError::from_api_error(error))),
             }
-            let how = if self.grace == Some(Span::ZERO) { "force deleted" } else { "deleted" };
+            let how = if self.grace_period == Some(Span::ZERO) { "force deleted" } else { "deleted" };
             context.print(format!("pod \"{}\" {how}", context.pod_name(pod)));
-            self.order = None;
+            self.request_id = None;
             self.to_delete.pop_front();
         }
-        if let Some(missing) = self.missing.take() {
+        if let Some(missing) = self.not_found_error.take() {
             return Some(Err(missing));
         }
-        let seen = context.turn.seen;
+        let seen = context.actor_context.seen;
         self.to_await.retain(|pod| seen.api.is_err() || seen.pod(*pod).is_some());
         let Some(&pod) = self.to_await.first() else { return Some(Ok(())) };
         let timed_out = format!("error: timed out waiting for the condition on pods/{}", context.pod_name(pod));
-        (!context.keep_waiting(self.watch, NotYet::Terminating { pod })).then(|| Err(CommandError::new(timed_out)))
+        (!context.keep_waiting(self.poll_schedule, NotYet::Terminating { pod }))
+            .then(|| Err(CommandError::new(timed_out)))
     }
 }

@@ -9,7 +9,7 @@ use super::selection::find_nodes;
 use crate::base::Span;
 use crate::strategy::drain::{Drain, DrainError, DrainSettings, Drained, SkipWait};
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, ExitResult, RunningCommand, StartResult, continue_with,
+    CommandContext, CommandError, ExitResult, RunningCommand, StartResult, continue_as_running_command,
 };
 use crate::strategy::runbook::tools::arguments::{Arguments, UsageError};
 use crate::world::ids::{NodeId, PodId};
@@ -18,11 +18,11 @@ use crate::world::messages::fact::{StepPhase, Unit};
 use crate::world::spec::{AppSpec, Keeper};
 use crate::world::store::ApiError;
 
-/// Whether a workload has a property that concerns a drain.
+/// A predicate that selects the workloads to which a `kubectl drain` warning applies.
 type WorkloadPredicate = fn(&AppSpec) -> bool;
 
 /// The kinds of pods that a drain warns about, each with kubectl's warning.
-const WARNINGS: [(WorkloadPredicate, &str); 3] = [
+const DRAIN_WARNINGS: [(WorkloadPredicate, &str); 3] = [
     (AppSpec::is_daemon, "ignoring DaemonSet-managed Pods"),
     (|app| app.local_data && !app.is_daemon(), "deleting Pods with local storage"),
     (|app| app.keeper == Keeper::Nobody, "deleting Pods that declare no controller"),
@@ -66,11 +66,11 @@ fn drain_settings(arguments: &mut Arguments) -> Result<DrainSettings, UsageError
 impl CordonOrDrainCommand {
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> StartResult {
         let nodes = VecDeque::from(find_nodes(&self.nodes, context)?);
-        continue_with(RunningCordonOrDrain {
+        continue_as_running_command(RunningCordonOrDrain {
             unschedulable: self.unschedulable,
             settings: self.drain,
             to_patch: nodes.clone(),
-            order: None,
+            request_id: None,
             to_drain: nodes,
             current: None,
             failure: None,
@@ -85,7 +85,7 @@ struct RunningCordonOrDrain {
     /// The nodes that are yet to be cordoned or uncordoned.
     to_patch: VecDeque<NodeId>,
     /// The ID of the request for the first node in `to_patch`, once it is sent.
-    order: Option<u32>,
+    request_id: Option<u32>,
     to_drain: VecDeque<NodeId>,
     current: Option<NodeDrain>,
     /// The first failed drain.
@@ -114,25 +114,25 @@ impl RunningCordonOrDrain {
     /// Cordons or uncordons a node. Returns `None` until the API server has responded.
     fn patch_unschedulable(&mut self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> Option<()> {
         let (name, verb) = (context.node_name(node), if self.unschedulable { "cordon" } else { "uncordon" });
-        let Some(order) = self.order else {
-            if context.turn.seen.node(node).is_some_and(|object| object.unschedulable == self.unschedulable) {
+        let Some(order) = self.request_id else {
+            if context.actor_context.seen.node(node).is_some_and(|object| object.unschedulable == self.unschedulable) {
                 context.print(format!("node/{name} already {verb}ed"));
                 return Some(());
             }
             if self.unschedulable {
                 context.enter_phase(Unit::Node(node), StepPhase::Cordoned);
                 // A request that times out may still be applied.
-                context.state.cordoned_by.insert(node, context.command);
+                context.state.cordoned_by.insert(node, context.log_index);
             }
             let command = if self.unschedulable { Command::Cordon(node) } else { Command::Uncordon(node) };
-            self.order = Some(context.turn.give(command));
+            self.request_id = Some(context.actor_context.give(command));
             return None;
         };
-        match context.turn.answer(order)? {
+        match context.actor_context.answer(order)? {
             Ok(()) => context.print(format!("node/{name} {verb}ed")),
             Err(error) => context.print(format!("error: unable to {verb} node \"{name}\": {}", error.name())),
         }
-        self.order = None;
+        self.request_id = None;
         Some(())
     }
 }
@@ -145,7 +145,7 @@ struct NodeDrain {
     drain: Drain,
     /// The pods that are not known to be gone. `None` until the drain has listed them.
     pods: Option<Vec<PodId>>,
-    /// The pods whose blocked eviction has been printed. kubectl prints it at every retry.
+    /// Pods whose blocked eviction has already been printed. The real kubectl repeats the message at every retry.
     blocked: Vec<PodId>,
 }
 
@@ -156,14 +156,14 @@ impl NodeDrain {
     }
 
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
-        let drained = self.drain.step(context.turn);
+        let drained = self.drain.step(context.actor_context);
         let has_failed = drained.as_ref().is_some_and(|drained| !drained.errors.is_empty());
         if self.pods.is_none() && !has_failed {
             self.pods = Some(self.print_pods_to_evict(context));
         }
         self.print_progress(context);
         let Some(drained) = drained else {
-            self.drain.arm(context.turn);
+            self.drain.arm(context.actor_context);
             return None;
         };
         if has_failed {
@@ -175,9 +175,9 @@ impl NodeDrain {
 
     /// Prints the warnings and the pods to evict, and returns those pods.
     fn print_pods_to_evict(&self, context: &mut CommandContext<'_, '_, '_>) -> Vec<PodId> {
-        let seen = context.turn.seen;
+        let seen = context.actor_context.seen;
         let on_node = seen.pods_on(self.node).iter().copied();
-        for (applies, warning) in WARNINGS {
+        for (applies, warning) in DRAIN_WARNINGS {
             let pods = on_node.clone().filter(|pod| applies(&seen.spec.apps[context.workload_of(*pod)]));
             let names: Vec<String> = pods.map(|pod| context.qualified_pod_name(pod)).collect();
             if !names.is_empty() {
@@ -198,14 +198,14 @@ impl NodeDrain {
                 let why = "Cannot evict pod as it would violate the pod's disruption budget.";
                 context.print(format!(
                     "{} (will retry after {}): {why}",
-                    eviction_error(pod, context),
+                    eviction_error_prefix(pod, context),
                     self.settings.retry
                 ));
             }
         }
         let verb = if self.settings.past_budgets { "deleted" } else { "evicted" };
         let Some(pods) = &mut self.pods else { return };
-        for pod in pods.extract_if(.., |pod| context.turn.seen.pod(*pod).is_none()).collect::<Vec<_>>() {
+        for pod in pods.extract_if(.., |pod| context.actor_context.seen.pod(*pod).is_none()).collect::<Vec<_>>() {
             context.print(format!("pod/{} {verb}", context.pod_name(pod)));
         }
     }
@@ -224,7 +224,7 @@ impl NodeDrain {
             errors.join(", ")
         ));
         CommandError {
-            summary: Some(drained.error_message(context.turn.seen)),
+            summary: Some(drained.error_message(context.actor_context.seen)),
             fix: drained.errors.first().and_then(suggested_fix).map(str::to_owned),
             drain: Some(Box::new(self.settings)),
             ..CommandError::new(format!("There are pending nodes to be drained:\n {name}\n{}", errors.join("\n")))
@@ -247,18 +247,18 @@ impl NodeDrain {
             DrainError::Cordon(error) | DrainError::List(error) => CommandError::from_api_error(error).message,
             DrainError::Evict(pod, ApiError::SeveralBudgets) => format!(
                 "{}: This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.",
-                eviction_error(pod, context)
+                eviction_error_prefix(pod, context)
             ),
-            DrainError::Evict(pod, error) => format!("{}: {}", eviction_error(pod, context), error.name()),
-            DrainError::Refused(pod) => format!("{}: {timeout}", eviction_error(pod, context)),
+            DrainError::Evict(pod, error) => format!("{}: {}", eviction_error_prefix(pod, context), error.name()),
+            DrainError::Refused(pod) => format!("{}: {timeout}", eviction_error_prefix(pod, context)),
             DrainError::Poll(pod, error) => format!("{}: {}", waiting(pod), error.name()),
             DrainError::Terminating(pod) => format!("{}: {timeout}", waiting(pod)),
         }
     }
 }
 
-/// The start of kubectl's message about a failed eviction.
-fn eviction_error(pod: PodId, context: &CommandContext<'_, '_, '_>) -> String {
+/// Returns the prefix of kubectl's error message for a failed eviction of `pod`.
+fn eviction_error_prefix(pod: PodId, context: &CommandContext<'_, '_, '_>) -> String {
     format!(
         "error when evicting pods/\"{}\" -n \"{}\"",
         context.pod_name(pod),

@@ -1,7 +1,7 @@
-//! `kubectl get`. It prints the columns that the simulation knows.
+//! Simulates `kubectl get`. Prints only the columns for which the simulation has data.
 
 use super::selection::{ObjectSelection, ResourceKind};
-use crate::base::{ColdSort, Id, Time};
+use crate::base::{DynSort, Id, Time};
 use crate::strategy::machinery::rollout::RolloutCounts;
 use crate::strategy::runbook::cluster::{DEFAULT_NAMESPACE, control_plane_nodes};
 use crate::strategy::runbook::context::{CommandContext, CommandError, ExitResult};
@@ -13,7 +13,7 @@ use crate::world::store::{NodeReady, Phase};
 
 /// The namespace of the control plane's static pods.
 const SYSTEM_NAMESPACE: &str = "kube-system";
-const NONE: &str = "<none>";
+const EMPTY_CELL_PLACEHOLDER: &str = "<none>";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum OutputFormat {
@@ -29,9 +29,9 @@ pub(crate) struct GetCommand {
     has_header: bool,
 }
 
-/// One object in a table.
+/// One row of `kubectl get` output.
 struct TableRow {
-    /// Empty for a node.
+    /// The object's namespace. Empty for a node.
     namespace: String,
     name: String,
     /// The columns after the name.
@@ -58,7 +58,7 @@ impl GetCommand {
         let resource = self.selection.resource;
         let mut rows = self.rows(context)?;
         if self.selection.names.is_empty() {
-            rows.cold_sort_by(|one, other| (&one.namespace, &one.name).cmp(&(&other.namespace, &other.name)));
+            rows.dyn_sort_by(|one, other| (&one.namespace, &one.name).cmp(&(&other.namespace, &other.name)));
         }
         if self.format == OutputFormat::Name {
             rows.iter().for_each(|row| context.print(resource.qualified_name(&row.name)));
@@ -93,7 +93,7 @@ impl GetCommand {
     }
 
     fn rows(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<TableRow>, CommandError> {
-        let (selection, spec) = (&self.selection, context.turn.seen.spec);
+        let (selection, spec) = (&self.selection, context.actor_context.seen.spec);
         Ok(match selection.resource {
             ResourceKind::Node => {
                 selection.nodes(context)?.into_iter().filter_map(|node| node_row(node, context)).collect()
@@ -122,8 +122,8 @@ impl GetCommand {
 }
 
 /// The time since `created`, rounded down as kubectl does. Objects from before the run are as old as the run.
-fn age(created: Time, context: &CommandContext<'_, '_, '_>) -> String {
-    let seconds = context.turn.now().since(created).as_secs_f64() as u64;
+fn format_age(created: Time, context: &CommandContext<'_, '_, '_>) -> String {
+    let seconds = context.actor_context.now().since(created).as_secs_f64() as u64;
     match (seconds / 60, seconds % 60) {
         (0..2, _) => format!("{seconds}s"),
         (minutes @ 2..10, rest @ 1..) => format!("{minutes}m{rest}s"),
@@ -134,18 +134,26 @@ fn age(created: Time, context: &CommandContext<'_, '_, '_>) -> String {
 
 /// When a node joined the cluster. For a replacement node, that is approximated by its last boot.
 fn node_join_time(node: NodeId, context: &CommandContext<'_, '_, '_>) -> Time {
-    let seen = context.turn.seen;
+    let seen = context.actor_context.seen;
     let initial = seen.spec.pools.iter().map(|pool| pool.count).sum::<u32>() + seen.spec.control_plane.replicas;
     seen.node(node).filter(|_| node.0 >= initial).map_or(Time::ZERO, |object| object.registered)
 }
 
 fn node_row(node: NodeId, context: &CommandContext<'_, '_, '_>) -> Option<TableRow> {
-    let object = context.turn.seen.node(node)?;
+    let object = context.actor_context.seen.node(node)?;
     let ready = if object.ready == NodeReady::True { "Ready" } else { "NotReady" };
     let status = format!("{ready}{}", if object.unschedulable { ",SchedulingDisabled" } else { "" });
-    let roles = if context.turn.seen.instance(node).master.is_some() { "control-plane" } else { NONE };
-    let cells =
-        vec![status, roles.to_owned(), age(node_join_time(node, context), context), format!("v{}", object.version)];
+    let roles = if context.actor_context.seen.instance(node).master.is_some() {
+        "control-plane"
+    } else {
+        EMPTY_CELL_PLACEHOLDER
+    };
+    let cells = vec![
+        status,
+        roles.to_owned(),
+        format_age(node_join_time(node, context), context),
+        format!("v{}", object.version),
+    ];
     Some(TableRow { namespace: String::new(), name: context.node_name(node).to_owned(), cells })
 }
 
@@ -154,7 +162,7 @@ fn format_ready_column(is_ready: bool) -> String {
 }
 
 fn pod_row(pod: PodId, context: &CommandContext<'_, '_, '_>) -> TableRow {
-    let object = context.turn.seen.store().pods().now(pod);
+    let object = context.actor_context.seen.store().pods().now(pod);
     let status = match object.phase {
         _ if object.deleting.is_some() => "Terminating",
         Phase::Pending if object.node.is_none() => "Pending",
@@ -163,13 +171,13 @@ fn pod_row(pod: PodId, context: &CommandContext<'_, '_, '_>) -> TableRow {
         Phase::Succeeded => "Completed",
         Phase::Failed => "Error",
     };
-    let node = object.node.map_or(NONE, |node| context.node_name(node)).to_owned();
-    let cells = vec![format_ready_column(object.ready), status.to_owned(), age(object.created, context), node];
+    let node = object.node.map_or(EMPTY_CELL_PLACEHOLDER, |node| context.node_name(node)).to_owned();
+    let cells = vec![format_ready_column(object.ready), status.to_owned(), format_age(object.created, context), node];
     TableRow { namespace: context.namespace_of(object.app).to_owned(), name: context.pod_name(pod), cells }
 }
 
 fn static_pod_rows(context: &CommandContext<'_, '_, '_>) -> Vec<TableRow> {
-    let seen = context.turn.seen;
+    let seen = context.actor_context.seen;
     let mut rows = Vec::new();
     for (node, master) in control_plane_nodes(seen).filter(|(node, _)| seen.node(*node).is_some()) {
         for process in MasterProcess::ALL {
@@ -178,7 +186,7 @@ fn static_pod_rows(context: &CommandContext<'_, '_, '_>) -> Vec<TableRow> {
             let cells = vec![
                 format_ready_column(pod.ready),
                 status,
-                age(node_join_time(node, context), context),
+                format_age(node_join_time(node, context), context),
                 host.to_owned(),
             ];
             rows.push(TableRow {
@@ -192,7 +200,7 @@ fn static_pod_rows(context: &CommandContext<'_, '_, '_>) -> Vec<TableRow> {
 }
 
 fn workload_row(app: AppId, context: &CommandContext<'_, '_, '_>) -> TableRow {
-    let seen = context.turn.seen;
+    let seen = context.actor_context.seen;
     let RolloutCounts { updated, ready, available, .. } = RolloutCounts::count_pods_of(app, seen);
     let wanted = seen.pods_wanted(app);
     let cells = match seen.spec.apps[app].is_daemon() {
@@ -203,11 +211,14 @@ fn workload_row(app: AppId, context: &CommandContext<'_, '_, '_>) -> TableRow {
 }
 
 fn pdb_namespace<'c>(index: usize, context: &CommandContext<'c, '_, '_>) -> &'c str {
-    context.turn.seen.spec.budgets[index].apps.first().map_or(DEFAULT_NAMESPACE, |app| context.namespace_of(*app))
+    context.actor_context.seen.spec.budgets[index]
+        .apps
+        .first()
+        .map_or(DEFAULT_NAMESPACE, |app| context.namespace_of(*app))
 }
 
 fn pdb_row(index: usize, context: &CommandContext<'_, '_, '_>) -> TableRow {
-    let (seen, unset) = (context.turn.seen, "N/A".to_owned());
+    let (seen, unset) = (context.actor_context.seen, "N/A".to_owned());
     let allowed = seen.store().budgets().now(BudgetId::from_index(index)).allowed.to_string();
     let cells = match seen.spec.budgets[index].rule {
         BudgetRule::MinAvailable(least) => vec![least.to_string(), unset, allowed],

@@ -1,4 +1,4 @@
-//! `kubectl`. Source: the commands of the same names in kubectl `pkg/cmd`.
+//! Simulates the `kubectl` commands of a runbook. Source: the commands of the same names in kubectl `pkg/cmd`.
 
 mod delete;
 mod drain;
@@ -8,7 +8,7 @@ mod selection;
 mod wait;
 
 use super::arguments::{Arguments, UsageError};
-use crate::strategy::runbook::cluster::{DEFAULT_NAMESPACE, cluster_version};
+use crate::strategy::runbook::cluster::{DEFAULT_NAMESPACE, oldest_api_server_version};
 use crate::strategy::runbook::context::{CommandContext, StartResult};
 
 #[derive(Debug)]
@@ -16,14 +16,14 @@ pub(crate) enum KubectlCommand {
     Version,
     Get(get::GetCommand),
     /// `cordon`, `uncordon` or `drain`.
-    Maintain(Box<drain::CordonOrDrainCommand>),
+    CordonOrDrain(Box<drain::CordonOrDrainCommand>),
     Delete(delete::DeleteCommand),
     Rollout(rollout::RolloutCommand),
     Wait(wait::WaitCommand),
 }
 
 pub(super) fn parse(arguments: &mut Arguments) -> Result<KubectlCommand, UsageError> {
-    arguments.ignore_values(&["--context", "--kubeconfig"])?;
+    arguments.skip_flags_with_values(&["--context", "--kubeconfig"])?;
     let namespace = arguments.take_flag_value(&["--namespace", "-n"])?.unwrap_or_else(|| DEFAULT_NAMESPACE.to_owned());
     let verbs = ["get", "cordon", "uncordon", "drain", "delete", "rollout", "wait", "version"];
     Ok(match arguments.take_subcommand(&verbs)? {
@@ -32,20 +32,20 @@ pub(super) fn parse(arguments: &mut Arguments) -> Result<KubectlCommand, UsageEr
         "delete" => KubectlCommand::Delete(delete::parse(arguments, namespace)?),
         "rollout" => KubectlCommand::Rollout(rollout::parse(arguments, namespace)?),
         "wait" => KubectlCommand::Wait(wait::parse(arguments, namespace)?),
-        verb => KubectlCommand::Maintain(Box::new(drain::parse(arguments, verb)?)),
+        verb => KubectlCommand::CordonOrDrain(Box::new(drain::parse(arguments, verb)?)),
     })
 }
 
 impl KubectlCommand {
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> StartResult {
-        context.require_api()?;
+        context.require_api_available()?;
         match self {
             KubectlCommand::Version => {
-                context.print(format!("Server Version: v{}", cluster_version(context.turn.seen)));
+                context.print(format!("Server Version: v{}", oldest_api_server_version(context.actor_context.seen)));
                 Ok(None)
             }
             KubectlCommand::Get(command) => command.print(context).map(|()| None),
-            KubectlCommand::Maintain(command) => command.start(context),
+            KubectlCommand::CordonOrDrain(command) => command.start(context),
             KubectlCommand::Delete(command) => command.start(context),
             KubectlCommand::Rollout(command) => command.start(context),
             KubectlCommand::Wait(command) => command.start(context),
@@ -55,9 +55,9 @@ impl KubectlCommand {
     pub(super) fn is_disruptive(&self) -> bool {
         match self {
             KubectlCommand::Version | KubectlCommand::Get(_) | KubectlCommand::Wait(_) => false,
-            KubectlCommand::Maintain(command) => command.drain.is_some(),
+            KubectlCommand::CordonOrDrain(command) => command.drain.is_some(),
             KubectlCommand::Delete(_) => true,
-            KubectlCommand::Rollout(command) => command.restarts,
+            KubectlCommand::Rollout(command) => command.is_restart,
         }
     }
 
@@ -65,9 +65,9 @@ impl KubectlCommand {
     pub(super) fn has_timeout_flag(&self) -> bool {
         match self {
             KubectlCommand::Version | KubectlCommand::Get(_) => false,
-            KubectlCommand::Maintain(command) => command.drain.is_some(),
+            KubectlCommand::CordonOrDrain(command) => command.drain.is_some(),
             KubectlCommand::Delete(_) | KubectlCommand::Wait(_) => true,
-            KubectlCommand::Rollout(command) => !command.restarts,
+            KubectlCommand::Rollout(command) => !command.is_restart,
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::strategy::actor::NotYet;
 use crate::strategy::machinery::parts::WATCHES;
 use crate::strategy::machinery::rollout::{RolloutCounts, RolloutStatus, RolloutWait, rollout_status};
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, ExitResult, PollSchedule, RunningCommand, StartResult, continue_with,
+    CommandContext, CommandError, ExitResult, PollSchedule, RunningCommand, StartResult, continue_as_running_command,
 };
 use crate::strategy::runbook::tools::arguments::{Arguments, UsageError};
 use crate::world::ids::AppId;
@@ -21,7 +21,7 @@ use crate::world::spec::RolloutKind;
 pub(crate) struct RolloutCommand {
     selection: ObjectSelection,
     /// True for `restart`, and false for `status`.
-    pub(super) restarts: bool,
+    pub(super) is_restart: bool,
     timeout: Option<Span>,
 }
 
@@ -34,7 +34,7 @@ pub(super) fn parse(arguments: &mut Arguments, namespace: String) -> Result<Roll
     };
     Ok(RolloutCommand {
         selection: ObjectSelection::parse(arguments, namespace, &ResourceKind::WORKLOADS)?,
-        restarts,
+        is_restart: restarts,
         timeout,
     })
 }
@@ -42,11 +42,11 @@ pub(super) fn parse(arguments: &mut Arguments, namespace: String) -> Result<Roll
 impl RolloutCommand {
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> StartResult {
         let (resource, apps) = (self.selection.resource, self.selection.workloads(context)?.into());
-        if self.restarts {
-            return continue_with(RunningRolloutRestart { resource, apps, order: None });
+        if self.is_restart {
+            return continue_as_running_command(RunningRolloutRestart { resource, apps, request_id: None });
         }
-        let watch = PollSchedule::new(context.turn.now(), WATCHES, self.timeout);
-        continue_with(RunningRolloutStatus { resource, apps, watch, printed: None })
+        let watch = PollSchedule::new(context.actor_context.now(), WATCHES, self.timeout);
+        continue_as_running_command(RunningRolloutStatus { resource, apps, poll_schedule: watch, last_printed: None })
     }
 }
 
@@ -55,18 +55,19 @@ struct RunningRolloutRestart {
     resource: ResourceKind,
     apps: VecDeque<AppId>,
     /// The ID of the request for the first workload in `apps`, once it is sent.
-    order: Option<u32>,
+    request_id: Option<u32>,
 }
 
 impl RunningCommand for RunningRolloutRestart {
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
         while let Some(&app) = self.apps.front() {
-            let order = *self.order.get_or_insert_with(|| context.turn.give(Command::RestartRollout(app)));
-            if let Err(error) = context.turn.answer(order)? {
+            let order =
+                *self.request_id.get_or_insert_with(|| context.actor_context.give(Command::RestartRollout(app)));
+            if let Err(error) = context.actor_context.answer(order)? {
                 return Some(Err(CommandError::from_api_error(error)));
             }
             context.print(format!("{} restarted", self.resource.qualified_name(&context.workload_name(app))));
-            self.order = None;
+            self.request_id = None;
             self.apps.pop_front();
         }
         Some(Ok(()))
@@ -78,14 +79,14 @@ impl RunningCommand for RunningRolloutRestart {
 struct RunningRolloutStatus {
     resource: ResourceKind,
     apps: VecDeque<AppId>,
-    watch: PollSchedule,
+    poll_schedule: PollSchedule,
     /// The last progress that was printed.
-    printed: Option<RolloutWait>,
+    last_printed: Option<RolloutWait>,
 }
 
 impl RunningCommand for RunningRolloutStatus {
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
-        let seen = context.turn.seen;
+        let seen = context.actor_context.seen;
         while let Some(&app) = self.apps.front() {
             let object = format!("{} \"{}\"", self.resource.singular(), context.workload_name(app));
             let fail = |message: &str| Some(Err(CommandError::new(format!("error: {message}"))));
@@ -98,9 +99,11 @@ impl RunningCommand for RunningRolloutStatus {
                     self.apps.pop_front();
                     continue;
                 }
-                Some(RolloutStatus::Stalls) => return fail(&format!("{object} exceeded its progress deadline")),
-                Some(RolloutStatus::Waits(wait)) => {
-                    if self.printed.replace(wait) != Some(wait) {
+                Some(RolloutStatus::ProgressDeadlineExceeded) => {
+                    return fail(&format!("{object} exceeded its progress deadline"));
+                }
+                Some(RolloutStatus::InProgress(wait)) => {
+                    if self.last_printed.replace(wait) != Some(wait) {
                         context.print(format!(
                             "Waiting for {object} rollout to finish: {}...",
                             rollout_progress_message(wait)
@@ -110,10 +113,10 @@ impl RunningCommand for RunningRolloutStatus {
                 }
                 None => NotYet::ApiSilent,
             };
-            if !context.keep_waiting(self.watch, reason) {
+            if !context.keep_waiting(self.poll_schedule, reason) {
                 return fail("timed out waiting for the condition");
             }
-            context.turn.until(RolloutCounts::count_pods_of(app, seen).next_available);
+            context.actor_context.until(RolloutCounts::count_pods_of(app, seen).next_available_at);
             return None;
         }
         Some(Ok(()))
@@ -122,11 +125,11 @@ impl RunningCommand for RunningRolloutStatus {
 
 fn rollout_progress_message(wait: RolloutWait) -> String {
     match wait {
-        RolloutWait::Updating { updated, wanted } => {
+        RolloutWait::Updating { updated, desired: wanted } => {
             format!("{updated} out of {wanted} new replicas have been updated")
         }
         RolloutWait::OldPods(old) => format!("{old} old replicas are pending termination"),
-        RolloutWait::Starting { available, wanted } => {
+        RolloutWait::Starting { available, desired: wanted } => {
             format!("{available} of {wanted} updated replicas are available")
         }
     }

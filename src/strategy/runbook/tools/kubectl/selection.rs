@@ -6,8 +6,8 @@ use crate::strategy::runbook::tools::arguments::{Arguments, UsageError};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::spec::{AppSpec, Keeper, WorkloadKind};
 
-/// The label keys that are taken to hold a workload's name. A scenario does not keep the pods' other labels.
-const NAME_LABELS: [&str; 4] = ["app", "app.kubernetes.io/name", "k8s-app", "name"];
+/// Label keys whose value is assumed to be a workload's name. A scenario does not store the pods' other labels.
+const WORKLOAD_NAME_LABEL_KEYS: [&str; 4] = ["app", "app.kubernetes.io/name", "k8s-app", "name"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ResourceKind {
@@ -78,16 +78,16 @@ impl ResourceKind {
 #[derive(Clone, Debug)]
 pub(super) struct ObjectSelection {
     pub(super) resource: ResourceKind,
-    /// Empty for all objects that the other fields select.
+    /// The object names on the command line. If empty, all objects that match the namespace and selector are selected.
     pub(super) names: Vec<String>,
-    /// `None` for all namespaces.
+    /// The namespace to select objects from, or `None` for all namespaces.
     pub(super) namespace: Option<String>,
     /// The workload that a label selector names.
     pub(super) workload: Option<String>,
 }
 
 impl ObjectSelection {
-    /// Reads the selector and the operands, so the command's own flags must have been read.
+    /// Parses the label selector and the operands. The subcommand's own flags must already have been consumed.
     pub(super) fn parse(
         arguments: &mut Arguments,
         namespace: String,
@@ -100,7 +100,7 @@ impl ObjectSelection {
         let kind = operands[0].split_once('/').map(|(kind, _)| kind.to_owned()).unwrap_or_else(|| operands.remove(0));
         let Some(&resource) = supported.iter().find(|resource| resource.matches_name(&kind)) else {
             let supported: Vec<&str> = supported.iter().map(|resource| resource.singular()).collect();
-            return Err(UsageError::unsupported(&format!("{} {kind}", arguments.name), &kind, &supported));
+            return Err(UsageError::unsupported(&format!("{} {kind}", arguments.command_name), &kind, &supported));
         };
         let name = |word: &String| match word.split_once('/') {
             Some((kind, name)) if resource.matches_name(kind) => Ok(name.to_owned()),
@@ -147,7 +147,7 @@ impl ObjectSelection {
 
     pub(super) fn nodes(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<NodeId>, CommandError> {
         if self.names.is_empty() {
-            Ok(visible_nodes(context.turn.seen).collect())
+            Ok(visible_nodes(context.actor_context.seen).collect())
         } else {
             find_nodes(&self.names, context)
         }
@@ -156,10 +156,16 @@ impl ObjectSelection {
     /// The workloads of any kind that are in the namespace and match the selector.
     fn matching_workloads(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<AppId>, CommandError> {
         let matches = |app: &AppId| self.workload.as_ref().is_none_or(|name| *name == context.workload_name(*app));
-        let apps = context.turn.seen.spec.apps.ids().filter(|app| self.includes_namespace(context.namespace_of(*app)));
+        let apps = context
+            .actor_context
+            .seen
+            .spec
+            .apps
+            .ids()
+            .filter(|app| self.includes_namespace(context.namespace_of(*app)));
         let apps: Vec<AppId> = apps.filter(matches).collect();
         match self.workload.as_ref().filter(|_| apps.is_empty()) {
-            // The real label might match, so an empty result would hide what the command does.
+            // The selector might match pod labels that are not simulated, so fail instead of selecting nothing.
             Some(name) => {
                 Err(CommandError::not_simulated(&format!("this namespace has no workload called \"{name}\""))
                     .with_fix("use the workload's name in the selector, and its namespace in -n"))
@@ -170,13 +176,15 @@ impl ObjectSelection {
 
     pub(super) fn workloads(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<AppId>, CommandError> {
         let mut apps = self.matching_workloads(context)?;
-        apps.retain(|app| ResourceKind::of_controller(&context.turn.seen.spec.apps[*app]) == Some(self.resource));
+        apps.retain(|app| {
+            ResourceKind::of_controller(&context.actor_context.seen.spec.apps[*app]) == Some(self.resource)
+        });
         self.filter_by_names(apps, |app, name| context.workload_name(app) == name)
     }
 
-    /// The selected pods. A pod also answers to its label in reports.
+    /// Returns the selected pods. A name matches either a pod's kubectl name or its name in rollproof's reports.
     pub(super) fn pods(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<PodId>, CommandError> {
-        let seen = context.turn.seen;
+        let seen = context.actor_context.seen;
         let is_visible = |pod: &PodId| {
             seen.pod(*pod).is_some_and(|pod| pod.node.is_none_or(|node| is_visible_to_operator(node, seen)))
         };
@@ -195,10 +203,10 @@ impl ObjectSelection {
     }
 }
 
-/// The nodes with these names.
+/// Looks up the nodes with the given names.
 pub(super) fn find_nodes(names: &[String], context: &CommandContext<'_, '_, '_>) -> Result<Vec<NodeId>, CommandError> {
     let find = |name: &String| {
-        let node = context.state.nodes.find(name).filter(|node| context.turn.seen.node(*node).is_some());
+        let node = context.state.nodes.find(name).filter(|node| context.actor_context.seen.node(*node).is_some());
         node.ok_or_else(|| ResourceKind::Node.not_found_error(name))
     };
     names.iter().map(find).collect()
@@ -207,7 +215,7 @@ pub(super) fn find_nodes(names: &[String], context: &CommandContext<'_, '_, '_>)
 /// The workload's name in a selector such as `app=web`.
 fn workload_name_in_selector(selector: &str) -> Result<String, UsageError> {
     match selector.split_once('=').map(|(key, name)| (key, name.trim_start_matches('='))) {
-        Some((key, name)) if NAME_LABELS.contains(&key) && !name.contains(',') => Ok(name.to_owned()),
+        Some((key, name)) if WORKLOAD_NAME_LABEL_KEYS.contains(&key) && !name.contains(',') => Ok(name.to_owned()),
         Some(_) | None => Err(UsageError::new(
             format!("the selector `{selector}` is not supported in a runbook"),
             "labels are not simulated; select a workload by its name with -l app=NAME",

@@ -8,7 +8,7 @@ use crate::strategy::actor::NotYet;
 use crate::strategy::machinery::parts::WATCHES;
 use crate::strategy::machinery::rollout::RolloutCounts;
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, ExitResult, PollSchedule, RunningCommand, StartResult, continue_with,
+    CommandContext, CommandError, ExitResult, PollSchedule, RunningCommand, StartResult, continue_as_running_command,
 };
 use crate::strategy::runbook::tools::arguments::{Arguments, UsageError};
 use crate::world::ids::{AppId, NodeId, PodId};
@@ -16,8 +16,8 @@ use crate::world::messages::reported::Reported;
 use crate::world::spec::RolloutKind;
 use crate::world::store::NodeReady;
 
-/// The default of `--timeout`.
-const DEFAULT_TIMEOUT: Span = Span::secs(30);
+/// Default of `kubectl wait --timeout`.
+const DEFAULT_WAIT_TIMEOUT: Span = Span::secs(30);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum WaitCondition {
@@ -48,7 +48,7 @@ pub(super) fn parse(arguments: &mut Arguments, namespace: String) -> Result<Wait
             return Err(UsageError::unsupported(&format!("kubectl wait --for={text}"), &text, &supported));
         }
     };
-    let timeout = arguments.take_duration_flag(&["--timeout"])?.unwrap_or(DEFAULT_TIMEOUT);
+    let timeout = arguments.take_duration_flag(&["--timeout"])?.unwrap_or(DEFAULT_WAIT_TIMEOUT);
     let has_all = arguments.take_bool_flag(&["--all"])?;
     Ok(WaitCommand {
         selection: ObjectSelection::parse(arguments, namespace, resources)?.require_name_or_all(has_all)?,
@@ -75,8 +75,13 @@ impl WaitCommand {
         if objects.is_empty() && condition != WaitCondition::Deleted {
             return Err(CommandError::new("error: no matching resources found"));
         }
-        let watch = PollSchedule::new(context.turn.now(), WATCHES, Some(self.timeout));
-        continue_with(RunningWait { resource: selection.resource, objects, condition, watch })
+        let watch = PollSchedule::new(context.actor_context.now(), WATCHES, Some(self.timeout));
+        continue_as_running_command(RunningWait {
+            resource: selection.resource,
+            objects,
+            condition,
+            poll_schedule: watch,
+        })
     }
 }
 
@@ -97,20 +102,25 @@ impl AwaitedObject {
     }
 
     /// Whether the object meets `condition`. `None` if it no longer exists.
-    fn meets(self, condition: WaitCondition, seen: &Reported<'_>) -> Option<bool> {
+    fn meets(self, condition: WaitCondition, cluster_view: &Reported<'_>) -> Option<bool> {
         Some(match self {
-            AwaitedObject::Node(node) => condition == WaitCondition::Ready(seen.node(node)?.ready),
+            AwaitedObject::Node(node) => condition == WaitCondition::Ready(cluster_view.node(node)?.ready),
             AwaitedObject::Pod(pod) => {
-                condition == WaitCondition::Ready(if seen.pod(pod)?.ready { NodeReady::True } else { NodeReady::False })
+                condition
+                    == WaitCondition::Ready(if cluster_view.pod(pod)?.ready {
+                        NodeReady::True
+                    } else {
+                        NodeReady::False
+                    })
             }
             AwaitedObject::Deployment(app) => {
-                let (rollout, wanted) = (&seen.spec.apps[app].rollout, seen.pods_wanted(app));
+                let (rollout, wanted) = (&cluster_view.spec.apps[app].rollout, cluster_view.pods_wanted(app));
                 let spare = if rollout.kind == RolloutKind::Recreate {
                     0
                 } else {
                     rollout.max_unavailable.of_rounding_down(wanted)
                 };
-                RolloutCounts::count_pods_of(app, seen).available + spare >= wanted
+                RolloutCounts::count_pods_of(app, cluster_view).available + spare >= wanted
             }
         })
     }
@@ -122,12 +132,12 @@ struct RunningWait {
     /// The objects that have not met the condition yet. kubectl waits for them one after another.
     objects: VecDeque<AwaitedObject>,
     condition: WaitCondition,
-    watch: PollSchedule,
+    poll_schedule: PollSchedule,
 }
 
 impl RunningCommand for RunningWait {
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
-        let seen = context.turn.seen;
+        let seen = context.actor_context.seen;
         while let Some(&object) = self.objects.front() {
             let name = object.name(context);
             match if seen.api.is_ok() { object.meets(self.condition, seen) } else { Some(false) } {
@@ -137,13 +147,15 @@ impl RunningCommand for RunningWait {
                 None | Some(true) => context.print(format!("{} condition met", self.resource.qualified_name(&name))),
                 Some(false) => {
                     let why = format!("timed out waiting for the condition on {}s/{name}", self.resource.singular());
-                    if !context.keep_waiting(self.watch, NotYet::Gate(format!("{name} does not meet the condition"))) {
+                    if !context
+                        .keep_waiting(self.poll_schedule, NotYet::Gate(format!("{name} does not meet the condition")))
+                    {
                         return Some(Err(
                             CommandError::new(format!("error: {why}")).with_fix("wait with a longer --timeout")
                         ));
                     }
                     if let AwaitedObject::Deployment(app) = object {
-                        context.turn.until(RolloutCounts::count_pods_of(app, seen).next_available);
+                        context.actor_context.until(RolloutCounts::count_pods_of(app, seen).next_available_at);
                     }
                     return None;
                 }

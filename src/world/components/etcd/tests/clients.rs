@@ -16,21 +16,21 @@ fn cluster_with_killed_leader(version: Version, seed: u64) -> (Harness, Time, Ve
 // etcd v3_server.go: a forwarded proposal is not retried, and ReqTimeout is 7 s.
 #[test]
 fn a_write_forwarded_to_a_dead_leader_fails_after_7_s() {
-    let (mut lab, at, survivors) = cluster_with_killed_leader(WITH_PRE_VOTE, 1);
+    let (mut lab, at, survivors) = cluster_with_killed_leader(ETCD_WITH_PRE_VOTE, 1);
     lab.run_for(Span::millis(100));
     lab.propose(survivors[0], 1);
     lab.run_for(Span::secs(20));
     assert_eq!(lab.write_result(1), Some((at + Span::millis(7_100), Err(ApiError::Unavailable))));
-    assert!(!lab.committed_after_failing(1), "no log ever held it");
+    assert!(!lab.write_committed_after_error(1), "no log ever held it");
 }
 
 // etcd raft/node.go: while no leader is known, proposals wait at the member that received them.
 #[test]
 fn a_write_at_a_member_that_knows_of_no_leader_waits_for_the_next_one() {
     for seed in 0..20 {
-        let (mut lab, at, survivors) = cluster_with_killed_leader(WITH_PRE_VOTE, seed);
+        let (mut lab, at, survivors) = cluster_with_killed_leader(ETCD_WITH_PRE_VOTE, seed);
         let ignorant =
-            |lab: &Harness| survivors.iter().copied().find(|m| lab.etcd.members[m.0 as usize].lead.is_none());
+            |lab: &Harness| survivors.iter().copied().find(|m| lab.etcd.members[m.0 as usize].leader.is_none());
         while ignorant(&lab).is_none() {
             lab.run_for(Span::millis(1));
         }
@@ -46,7 +46,7 @@ fn a_write_at_a_member_that_knows_of_no_leader_waits_for_the_next_one() {
 
 #[test]
 fn a_leader_crash_resets_its_clients_but_replicated_writes_commit_later() {
-    let mut lab = HarnessConfig::new(3, WITH_PRE_VOTE).build(1);
+    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
     lab.run_until(at_ms(2_000));
     let leader = lab.leader();
     lab.propose(leader, 1);
@@ -56,12 +56,12 @@ fn a_leader_crash_resets_its_clients_but_replicated_writes_commit_later() {
     lab.send_signal(leader, Signal::Kill);
     assert_eq!(lab.write_result(1), Some((lab.fake.now, Err(ApiError::Reset))));
     lab.run_for(Span::secs(5));
-    assert!(lab.committed_after_failing(1));
+    assert!(lab.write_committed_after_error(1));
 }
 
 #[test]
-fn a_pending_write_in_a_survivors_log_succeeds_under_the_next_leader() {
-    let mut lab = HarnessConfig::new(3, WITH_PRE_VOTE).build(1);
+fn a_pending_write_replicated_to_a_surviving_member_succeeds_under_the_next_leader() {
+    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
     lab.run_until(at_ms(2_000));
     let (leader, follower) = (lab.leader(), lab.follower());
     lab.propose(follower, 1);
@@ -75,7 +75,7 @@ fn a_pending_write_in_a_survivors_log_succeeds_under_the_next_leader() {
 
 #[test]
 fn without_quorum_writes_fail_after_7_s_but_may_commit_once_it_returns() {
-    let mut lab = HarnessConfig::new(3, WITH_PRE_VOTE).build(6);
+    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(6);
     lab.run_until(at_ms(2_000));
     let leader = lab.leader();
     let others = lab.other_members(leader);
@@ -86,12 +86,12 @@ fn without_quorum_writes_fail_after_7_s_but_may_commit_once_it_returns() {
     lab.start_member(others[0]);
     lab.run_for(Span::secs(10));
     assert!(lab.etcd.leader().is_some());
-    assert!(lab.committed_after_failing(1), "only the old leader's log can win, and the write is in it");
+    assert!(lab.write_committed_after_error(1), "only the old leader's log can win, and the write is in it");
 }
 
 #[test]
 fn a_terminating_member_refuses_new_clients_and_resets_the_rest_after_7_s() {
-    let mut lab = HarnessConfig::new(3, WITH_PRE_VOTE).build(6);
+    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(6);
     lab.run_until(at_ms(2_000));
     let follower = lab.follower();
     lab.send_signal(follower, Signal::Term);
@@ -101,9 +101,9 @@ fn a_terminating_member_refuses_new_clients_and_resets_the_rest_after_7_s() {
 
 #[test]
 fn writes_commit_in_the_order_in_which_they_were_accepted() {
-    let mut setup = HarnessConfig::new(3, WITH_PRE_VOTE);
-    setup.network = Dist::Uniform { low: Span::micros(200), high: Span::millis(3) };
-    setup.fsync = Dist::Uniform { low: Span::millis(1), high: Span::millis(9) };
+    let mut setup = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE);
+    setup.network_delay = Dist::Uniform { low: Span::micros(200), high: Span::millis(3) };
+    setup.fsync_time = Dist::Uniform { low: Span::millis(1), high: Span::millis(9) };
     let mut lab = setup.build(9);
     lab.run_until(at_ms(2_000));
     for request in 0..300 {

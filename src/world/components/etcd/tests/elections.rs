@@ -29,13 +29,13 @@ fn assert_election_times(setup: HarnessConfig, [mean, p50, p90, p99]: [f64; 4]) 
 // resetRandomizedElectionTimeout).
 #[test]
 fn three_members_with_pre_vote_elect_in_1_24_s_on_average() {
-    assert_election_times(HarnessConfig::new(3, WITH_PRE_VOTE), [1.24, 1.20, 1.59, 1.82]);
+    assert_election_times(HarnessConfig::new(3, ETCD_WITH_PRE_VOTE), [1.24, 1.20, 1.59, 1.82]);
 }
 
 #[test]
 fn a_20_ms_fsync_adds_tens_of_milliseconds_to_an_election() {
     assert_election_times(
-        HarnessConfig::new(3, WITH_PRE_VOTE).with_delays(Span::micros(500), Span::millis(20)),
+        HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).with_delays(Span::micros(500), Span::millis(20)),
         [1.28, 1.23, 1.63, 1.85],
     );
 }
@@ -43,34 +43,35 @@ fn a_20_ms_fsync_adds_tens_of_milliseconds_to_an_election() {
 #[test]
 fn high_network_latency_lengthens_the_tail_of_election_times() {
     assert_election_times(
-        HarnessConfig::new(3, WITH_PRE_VOTE).with_delays(Span::millis(10), Span::millis(10)),
+        HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).with_delays(Span::millis(10), Span::millis(10)),
         [1.32, 1.26, 1.67, 2.71],
     );
 }
 
 #[test]
 fn without_pre_vote_one_election_in_twelve_takes_more_than_2_s() {
-    assert_election_times(HarnessConfig::new(3, WITHOUT_PRE_VOTE), [1.33, 1.22, 1.85, 2.72]);
+    assert_election_times(HarnessConfig::new(3, ETCD_WITHOUT_PRE_VOTE), [1.33, 1.22, 1.85, 2.72]);
 }
 
 #[test]
-fn five_members_elect_sooner_than_three() {
-    assert_election_times(HarnessConfig::new(5, WITH_PRE_VOTE), [1.11, 1.07, 1.35, 1.60]);
+fn five_members_elect_a_leader_sooner_than_three() {
+    assert_election_times(HarnessConfig::new(5, ETCD_WITH_PRE_VOTE), [1.11, 1.07, 1.35, 1.60]);
 }
 
 // etcd raft.go, tickElection: a follower waits at least ten 100 ms ticks after the last heartbeat. That heartbeat may
 // be one tick old, and the follower's own tick phase can remove one more, which leaves 0.8 s.
 #[test]
 fn no_follower_campaigns_within_0_8_s_of_a_leader_crash() {
-    for (version, seed) in
-        [WITH_PRE_VOTE, WITHOUT_PRE_VOTE].into_iter().flat_map(|version| (0..50).map(move |seed| (version, seed)))
+    for (version, seed) in [ETCD_WITH_PRE_VOTE, ETCD_WITHOUT_PRE_VOTE]
+        .into_iter()
+        .flat_map(|version| (0..50).map(move |seed| (version, seed)))
     {
         let mut lab = HarnessConfig::new(3, version).build(seed);
         lab.run_until(at_ms(5_000 + seed * 7));
         lab.send_signal(lab.leader(), Signal::Kill);
-        let before = lab.events;
+        let before = lab.processed_events;
         lab.run_for(Span::millis(798));
-        assert_eq!(lab.events, before, "{version}, seed {seed}");
+        assert_eq!(lab.processed_events, before, "{version}, seed {seed}");
     }
 }
 
@@ -78,7 +79,7 @@ fn no_follower_campaigns_within_0_8_s_of_a_leader_crash() {
 #[test]
 fn an_isolated_leader_serves_no_writes_and_steps_down_within_1_to_2_s() {
     for seed in 0..200 {
-        let mut lab = HarnessConfig::new(3, WITH_PRE_VOTE).build(seed);
+        let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(seed);
         lab.run_until(at_ms(5_000 + seed * 7));
         let (cut, leader) = (lab.fake.now, lab.leader());
         lab.set_network_link(leader, false);
@@ -95,7 +96,7 @@ fn an_isolated_leader_serves_no_writes_and_steps_down_within_1_to_2_s() {
 // term is answered with the newer term.
 #[test]
 fn a_rejoining_member_disrupts_the_leader_only_without_pre_vote() {
-    for (version, disturbs) in [(WITHOUT_PRE_VOTE, true), (WITH_PRE_VOTE, false)] {
+    for (version, disturbs) in [(ETCD_WITHOUT_PRE_VOTE, true), (ETCD_WITH_PRE_VOTE, false)] {
         let mut lab = HarnessConfig::new(3, version).build(1);
         lab.run_until(at_ms(2_000));
         let (leader, cut) = (lab.leader(), lab.follower());
@@ -105,14 +106,14 @@ fn a_rejoining_member_disrupts_the_leader_only_without_pre_vote() {
         lab.set_network_link(cut, true);
         lab.run_for(Span::secs(10));
         assert_eq!(!lab.elections_since(mended).is_empty(), disturbs, "{version}");
-        assert_eq!(lab.etcd.members[leader.0 as usize].hard.term > 1, disturbs, "{version}");
+        assert_eq!(lab.etcd.members[leader.0 as usize].hard_state.term > 1, disturbs, "{version}");
         assert!((0..3).all(|member| lab.etcd.serves(MasterId(member))), "{version}");
     }
 }
 
 #[test]
 fn a_briefly_partitioned_follower_catches_up_without_a_leader_change() {
-    let mut lab = HarnessConfig::new(3, WITH_PRE_VOTE).build(3);
+    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(3);
     lab.run_until(at_ms(2_000));
     let (leader, cut) = (lab.leader(), lab.follower());
     lab.set_network_link(cut, false);
@@ -127,26 +128,26 @@ fn a_briefly_partitioned_follower_catches_up_without_a_leader_change() {
 
 #[test]
 fn an_idle_cluster_schedules_no_events_and_a_write_schedules_one() {
-    let mut lab = HarnessConfig::new(3, WITH_PRE_VOTE).build(5);
+    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(5);
     lab.run_until(at_ms(3_600_000));
-    assert_eq!(lab.events, 0);
+    assert_eq!(lab.processed_events, 0);
     for request in 0..1_000 {
         lab.propose(MasterId(request % 3), request);
         lab.run_for(Span::millis(u64::from(request % 7)));
     }
     lab.run_for(Span::secs(10));
     assert!((0..1_000).all(|request| matches!(lab.write_result(request), Some((_, Ok(()))))));
-    assert!(lab.events <= 1_000, "{} events", lab.events);
+    assert!(lab.processed_events <= 1_000, "{} events", lab.processed_events);
 }
 
 #[test]
 fn a_member_partitioned_for_hours_schedules_no_events() {
-    for version in [WITH_PRE_VOTE, WITHOUT_PRE_VOTE] {
+    for version in [ETCD_WITH_PRE_VOTE, ETCD_WITHOUT_PRE_VOTE] {
         let mut lab = HarnessConfig::new(3, version).build(5);
         lab.run_until(at_ms(1_000));
         let cut = lab.follower();
         lab.set_network_link(cut, false);
         lab.run_for(Span::mins(180));
-        assert_eq!(lab.events, 0, "{version}");
+        assert_eq!(lab.processed_events, 0, "{version}");
     }
 }

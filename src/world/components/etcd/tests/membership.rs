@@ -21,17 +21,17 @@ fn member_statuses(harness: &Harness) -> Vec<Option<Membership>> {
     (0..harness.etcd.members.len() as u32).map(|member| harness.etcd.standing(MasterId(member))).collect()
 }
 
-const VOTER: Option<Membership> = Some(Membership::Voter);
-const LEARNER: Option<Membership> = Some(Membership::Learner);
+const VOTER_STATUS: Option<Membership> = Some(Membership::Voter);
+const LEARNER_STATUS: Option<Membership> = Some(Membership::Learner);
 
 #[test]
 fn a_learner_does_not_count_toward_quorum_until_it_is_promoted() {
-    let mut lab = running_cluster(3, WITH_PRE_VOTE);
+    let mut lab = running_cluster(3, ETCD_WITH_PRE_VOTE);
     let new = lab.allocate_member_id();
     assert_eq!(lab.change_membership(MemberChange::AddLearner(new), 1), Ok(()));
     lab.run_for(Span::millis(100));
     assert_eq!(lab.write_result(1).map(|(_, result)| result), Some(Ok(())));
-    assert_eq!(member_statuses(&lab), [VOTER, VOTER, VOTER, LEARNER]);
+    assert_eq!(member_statuses(&lab), [VOTER_STATUS, VOTER_STATUS, VOTER_STATUS, LEARNER_STATUS]);
     lab.start_member(new);
     lab.run_for(Span::secs(1));
     assert!(!lab.etcd.serves(new), "a learner takes no requests");
@@ -43,15 +43,16 @@ fn a_learner_does_not_count_toward_quorum_until_it_is_promoted() {
     assert_eq!(lab.change_membership(MemberChange::Promote(new), 2), Ok(()));
     lab.run_for(Span::millis(100));
     assert!(lab.etcd.serves(new));
-    assert!(lab.facts.iter().any(|(_, fact)| matches!(fact, Fact::QuorumIs { up: 4, voters: 4 })));
+    assert!(lab.trace_events.iter().any(|(_, fact)| matches!(fact, Fact::QuorumIs { up: 4, voters: 4 })));
 }
 
-// Covers a request sent to a follower that learned of the previous change's commit before it received the entry.
+// Includes a promotion request sent to a follower that learned of the previous membership change's commit before it
+// received that log entry.
 #[test]
-fn a_learner_is_promoted_whichever_member_is_asked() {
+fn a_learner_is_promoted_whichever_member_receives_the_request() {
     let network = Dist::Exponential { base: Span::micros(100), mean: Span::millis(5) };
     for seed in 0..40 {
-        let mut lab = HarnessConfig { network, ..HarnessConfig::new(3, WITH_PRE_VOTE) }.build(seed);
+        let mut lab = HarnessConfig { network_delay: network, ..HarnessConfig::new(3, ETCD_WITH_PRE_VOTE) }.build(seed);
         lab.run_until(at_ms(10_000));
         let new = lab.allocate_member_id();
         assert_eq!(lab.change_membership(MemberChange::AddLearner(new), 1), Ok(()), "seed {seed}");
@@ -64,7 +65,7 @@ fn a_learner_is_promoted_whichever_member_is_asked() {
 
 #[test]
 fn a_learner_that_lacks_more_than_a_tenth_of_the_log_is_not_promoted() {
-    let mut lab = running_cluster(3, WITH_PRE_VOTE);
+    let mut lab = running_cluster(3, ETCD_WITH_PRE_VOTE);
     let new = lab.allocate_member_id();
     assert_eq!(lab.change_membership(MemberChange::AddLearner(new), 1), Ok(()));
     lab.run_for(Span::secs(6));
@@ -86,7 +87,7 @@ fn a_learner_that_lacks_more_than_a_tenth_of_the_log_is_not_promoted() {
 
 #[test]
 fn only_one_learner_is_allowed_and_none_before_etcd_3_4() {
-    let mut lab = running_cluster(3, WITH_PRE_VOTE);
+    let mut lab = running_cluster(3, ETCD_WITH_PRE_VOTE);
     let (one, other) = (lab.allocate_member_id(), lab.allocate_member_id());
     assert_eq!(lab.change_membership(MemberChange::AddLearner(one), 1), Ok(()));
     assert_eq!(lab.change_membership(MemberChange::AddLearner(other), 2), Err(MemberRefusal::Pending));
@@ -125,7 +126,7 @@ fn a_voter_is_not_added_while_one_of_three_is_down_and_the_dead_one_may_be_remov
 
 #[test]
 fn a_membership_change_needs_peers_connected_for_five_seconds() {
-    let mut lab = running_cluster(3, WITH_PRE_VOTE);
+    let mut lab = running_cluster(3, ETCD_WITH_PRE_VOTE);
     let other = lab.follower();
     lab.send_signal(other, Signal::Kill);
     lab.start_member(other);
@@ -156,7 +157,7 @@ fn an_added_voter_that_never_starts_leaves_no_failure_tolerance() {
 
 #[test]
 fn a_removed_member_exits_within_a_second_and_cannot_restart() {
-    let mut lab = running_cluster(3, WITH_PRE_VOTE);
+    let mut lab = running_cluster(3, ETCD_WITH_PRE_VOTE);
     let gone = lab.follower();
     let asked = lab.fake.now;
     assert_eq!(lab.change_membership(MemberChange::Remove(gone), 1), Ok(()));
@@ -172,7 +173,7 @@ fn a_removed_member_exits_within_a_second_and_cannot_restart() {
 #[test]
 fn removing_the_leader_causes_an_election_unless_it_transfers_leadership_first() {
     let gap = |hands_over: bool| {
-        let mut lab = running_cluster(3, WITH_PRE_VOTE);
+        let mut lab = running_cluster(3, ETCD_WITH_PRE_VOTE);
         let (leader, heir) = (lab.leader(), lab.follower());
         if hands_over {
             lab.etcd.move_leader(leader, Some(heir), &mut lab.fake.ctx());
@@ -193,11 +194,11 @@ fn removing_the_leader_causes_an_election_unless_it_transfers_leadership_first()
 // Source: etcd server.go, monitorVersions; api/membership/cluster.go, mustDetectDowngrade.
 #[test]
 fn the_cluster_version_rises_with_the_last_member_and_blocks_older_versions() {
-    let mut lab = running_cluster(3, WITHOUT_PRE_VOTE);
+    let mut lab = running_cluster(3, ETCD_WITHOUT_PRE_VOTE);
     for member in 0..3 {
         assert_eq!(lab.etcd.cluster_version(), Version::new(3, 4, 0));
         lab.send_signal(MasterId(member), Signal::Kill);
-        lab.version = WITH_PRE_VOTE;
+        lab.version = ETCD_WITH_PRE_VOTE;
         lab.start_member(MasterId(member));
         lab.run_for(Span::secs(8));
     }
@@ -206,10 +207,10 @@ fn the_cluster_version_rises_with_the_last_member_and_blocks_older_versions() {
     assert_eq!(lab.etcd.cluster_version(), Version::new(3, 5, 0));
     let down = lab.follower();
     lab.send_signal(down, Signal::Kill);
-    lab.version = WITHOUT_PRE_VOTE;
+    lab.version = ETCD_WITHOUT_PRE_VOTE;
     lab.start_member(down);
     assert!(!lab.etcd.is_running(down), "an older member would not understand the data");
-    lab.version = WITH_PRE_VOTE;
+    lab.version = ETCD_WITH_PRE_VOTE;
     lab.start_member(down);
     assert!(lab.etcd.is_running(down));
 }
@@ -217,7 +218,7 @@ fn the_cluster_version_rises_with_the_last_member_and_blocks_older_versions() {
 // etcd op-guide/recovery: restoring a snapshot creates a new cluster on the old members' nodes.
 #[test]
 fn after_data_loss_the_cluster_starts_only_from_a_snapshot_and_accepts_writes() {
-    let mut lab = running_cluster(3, WITH_PRE_VOTE);
+    let mut lab = running_cluster(3, ETCD_WITH_PRE_VOTE);
     let gone = lab.follower();
     assert_eq!(lab.change_membership(MemberChange::Remove(gone), 1), Ok(()));
     lab.run_for(Span::secs(10));
@@ -240,7 +241,7 @@ fn after_data_loss_the_cluster_starts_only_from_a_snapshot_and_accepts_writes() 
 
 #[test]
 fn the_last_member_cannot_be_removed() {
-    let mut lab = running_cluster(1, WITH_PRE_VOTE);
+    let mut lab = running_cluster(1, ETCD_WITH_PRE_VOTE);
     assert_eq!(lab.change_membership(MemberChange::Remove(MasterId(0)), 1), Err(MemberRefusal::NotEnoughStarted));
 }
 
@@ -265,7 +266,7 @@ proptest! {
         }
         lab.run_for(Span::secs(30));
         for member in 0..lab.etcd.members.len() as u32 {
-            if lab.etcd.standing(MasterId(member)) == VOTER {
+            if lab.etcd.standing(MasterId(member)) == VOTER_STATUS {
                 prop_assert!(lab.etcd.serves(MasterId(member)), "{member} does not serve: {:?}", lab.etcd);
             }
         }

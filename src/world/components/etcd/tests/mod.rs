@@ -1,7 +1,7 @@
 //! Tests of the etcd model, with citations of the real behaviour that they check.
 
-mod agreement;
 mod clients;
+mod eager_equivalence;
 mod elections;
 mod membership;
 mod safety;
@@ -22,9 +22,9 @@ use crate::world::store::ApiError;
 use crate::world::testkit::{FakeCluster, small_spec};
 
 /// The etcd version of Kubernetes 1.32, which enables pre-vote by default.
-const WITH_PRE_VOTE: Version = Version::new(3, 5, 16);
+const ETCD_WITH_PRE_VOTE: Version = Version::new(3, 5, 16);
 /// The etcd version of Kubernetes 1.20, which disables pre-vote by default.
-const WITHOUT_PRE_VOTE: Version = Version::new(3, 4, 13);
+const ETCD_WITHOUT_PRE_VOTE: Version = Version::new(3, 4, 13);
 
 /// Test harness: an etcd cluster in its own `FakeCluster`, with the notices and trace events that it has emitted.
 struct Harness {
@@ -32,41 +32,55 @@ struct Harness {
     etcd: Etcd,
     version: Version,
     notices: Vec<(Time, Notice)>,
-    facts: Vec<(Time, Fact)>,
+    trace_events: Vec<(Time, Fact)>,
     /// Number of etcd events processed so far.
-    events: u64,
+    processed_events: u64,
     trace: Option<Vec<(Time, EtcdEvent)>>,
 }
 
 /// The parameters of the etcd cluster that a test builds.
 #[derive(Clone, Copy, Debug)]
 struct HarnessConfig {
-    members: u32,
+    member_count: u32,
     version: Version,
-    network: Dist,
-    fsync: Dist,
-    eager: bool,
+    network_delay: Dist,
+    fsync_time: Dist,
+    simulates_every_tick: bool,
 }
 
 impl HarnessConfig {
     fn new(members: u32, version: Version) -> HarnessConfig {
         let network = Dist::Fixed(Span::micros(500));
-        HarnessConfig { members, version, network, fsync: Dist::Fixed(Span::millis(3)), eager: false }
+        HarnessConfig {
+            member_count: members,
+            version,
+            network_delay: network,
+            fsync_time: Dist::Fixed(Span::millis(3)),
+            simulates_every_tick: false,
+        }
     }
     fn with_delays(self, network: Span, fsync: Span) -> HarnessConfig {
-        HarnessConfig { network: Dist::Fixed(network), fsync: Dist::Fixed(fsync), ..self }
+        HarnessConfig { network_delay: Dist::Fixed(network), fsync_time: Dist::Fixed(fsync), ..self }
     }
     fn build(self, seed: u64) -> Harness {
         let mut spec = small_spec();
-        spec.timings.network = self.network;
+        spec.timings.network = self.network_delay;
         let etcd = &mut spec.control_plane.etcd;
-        (etcd.from, etcd.to, etcd.fsync) = (self.version, self.version, self.fsync);
+        (etcd.from, etcd.to, etcd.fsync) = (self.version, self.version, self.fsync_time);
         let etcd_spec = etcd.clone();
         let mut fake = FakeCluster::new(spec, seed);
-        let new = if self.eager { Etcd::with_eager } else { Etcd::new };
-        let etcd = new(&etcd_spec, self.members, &mut fake.ctx());
+        let new = if self.simulates_every_tick { Etcd::with_eager } else { Etcd::new };
+        let etcd = new(&etcd_spec, self.member_count, &mut fake.ctx());
         let (notices, facts) = (Vec::new(), Vec::new());
-        let mut lab = Harness { fake, etcd, version: self.version, notices, facts, events: 0, trace: None };
+        let mut lab = Harness {
+            fake,
+            etcd,
+            version: self.version,
+            notices,
+            trace_events: facts,
+            processed_events: 0,
+            trace: None,
+        };
         lab.collect_outputs();
         lab
     }
@@ -75,18 +89,18 @@ impl HarnessConfig {
 impl Harness {
     fn collect_outputs(&mut self) {
         let now = self.fake.now;
-        self.notices.extend(self.fake.out.notices.drain(..).map(|notice| (now, notice)));
-        self.facts.extend(self.fake.out.facts.drain(..).map(|fact| (now, fact)));
+        self.notices.extend(self.fake.effects.notices.drain(..).map(|notice| (now, notice)));
+        self.trace_events.extend(self.fake.effects.facts.drain(..).map(|fact| (now, fact)));
         let law = self.etcd.check();
         assert_eq!(law, Ok(()), "at {now}: {:#?}", self.etcd);
     }
     /// Processes all events up to and including time `at`.
     fn run_until(&mut self, at: Time) {
-        while self.fake.out.queue.next_time().is_some_and(|next| next <= at) {
-            let Some(popped) = self.fake.out.queue.pop() else { break };
+        while self.fake.effects.queue.next_time().is_some_and(|next| next <= at) {
+            let Some(popped) = self.fake.effects.queue.pop() else { break };
             self.fake.now = popped.at;
             let Event::Etcd(event) = popped.event else { panic!("only etcd is on this fake") };
-            self.events += 1;
+            self.processed_events += 1;
             if !self.is_stale(event)
                 && let Some(trace) = &mut self.trace
             {
@@ -100,9 +114,9 @@ impl Harness {
     /// Returns whether `event` belongs to a timer that has since been cancelled or rescheduled.
     fn is_stale(&self, event: EtcdEvent) -> bool {
         let member = |member: u8| &self.etcd.members[usize::from(member)];
-        let leading = |of: u8| member(of).leading.as_ref().map(|leading| leading.alarm);
+        let leading = |of: u8| member(of).leader_state.as_ref().map(|leading| leading.timer_generation);
         match event {
-            EtcdEvent::Campaign { member: of, alarm } => member(of).alarm != alarm,
+            EtcdEvent::Campaign { member: of, alarm } => member(of).timer_generation != alarm,
             EtcdEvent::Check { member: of, alarm } | EtcdEvent::Committed { member: of, alarm } => {
                 leading(of) != Some(alarm)
             }
@@ -160,7 +174,7 @@ impl Harness {
         assert_eq!(ends.next(), None, "request {request} ended twice");
         end
     }
-    fn committed_after_failing(&self, request: u32) -> bool {
+    fn write_committed_after_error(&self, request: u32) -> bool {
         self.notices.iter().any(|(_, notice)| *notice == Notice::Etcd(EtcdNotice::StoredLate(RequestId(request))))
     }
     /// Returns the time, winner and term of each election won after `since`.
@@ -169,7 +183,7 @@ impl Harness {
             Fact::MemberLeads { member, term } if *at > since => Some((*at, member, term)),
             _ => None,
         };
-        self.facts.iter().filter_map(leads).collect()
+        self.trace_events.iter().filter_map(leads).collect()
     }
     /// Returns the times from `since` on at which the member started (`true`) or stopped (`false`) serving.
     fn serving_changes(&self, member: MasterId, since: Time) -> Vec<(Time, bool)> {

@@ -18,7 +18,7 @@ proptest! {
     ) {
         let mut lab = setup.build(seed);
         lab.run_script(&script);
-        for member in 0..setup.members {
+        for member in 0..setup.member_count {
             prop_assert!(lab.etcd.serves(MasterId(member)), "{member} does not serve");
         }
         lab.assert_all_writes_completed(&script);
@@ -31,24 +31,24 @@ proptest! {
 }
 
 #[test]
-fn the_self_check_detects_a_double_vote() {
-    let mut lab = HarnessConfig::new(3, WITH_PRE_VOTE).build(1);
+fn the_raft_safety_check_detects_a_double_vote() {
+    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
     lab.etcd.history.record_vote(0, 2, 1);
     lab.etcd.history.record_vote(0, 2, 2);
     assert_eq!(lab.etcd.check(), Err(Broken::OneVotePerTerm { member: 0, term: 2 }));
 }
 
 #[test]
-fn the_self_check_detects_two_leaders_in_one_term() {
-    let mut lab = HarnessConfig::new(3, WITH_PRE_VOTE).build(1);
+fn the_raft_safety_check_detects_two_leaders_in_one_term() {
+    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
     lab.etcd.history.record_leader(0, 2);
     lab.etcd.history.record_leader(1, 2);
     assert_eq!(lab.etcd.check(), Err(Broken::ElectionSafety { term: 2 }));
 }
 
 #[test]
-fn the_self_check_detects_a_commit_that_no_quorum_has_on_disk() {
-    let mut lab = HarnessConfig::new(3, WITH_PRE_VOTE).build(1);
+fn the_raft_safety_check_detects_a_commit_that_no_quorum_has_on_disk() {
+    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
     lab.run_until(at_ms(1_000));
     lab.propose(lab.leader(), 1);
     let (leader, now) = (lab.leader().0 as usize, lab.fake.now);
@@ -58,8 +58,8 @@ fn the_self_check_detects_a_commit_that_no_quorum_has_on_disk() {
 }
 
 #[test]
-fn the_self_check_detects_a_direct_commit_of_an_older_terms_entry() {
-    let mut lab = HarnessConfig::new(3, WITH_PRE_VOTE).build(1);
+fn the_raft_safety_check_detects_a_direct_commit_of_an_older_terms_entry() {
+    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
     lab.propose(lab.leader(), 1);
     lab.run_until(at_ms(1_000));
     let (leader, now) = (lab.leader().0 as usize, lab.fake.now);
@@ -69,29 +69,29 @@ fn the_self_check_detects_a_direct_commit_of_an_older_terms_entry() {
 }
 
 #[test]
-fn the_self_check_detects_a_leader_without_a_committed_entry() {
-    let mut lab = HarnessConfig::new(3, WITH_PRE_VOTE).build(1);
+fn the_raft_safety_check_detects_a_leader_without_a_committed_entry() {
+    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
     lab.propose(lab.leader(), 1);
     lab.run_until(at_ms(1_000));
     let leader = lab.leader().0 as usize;
     lab.etcd.members[leader].log.truncate(1);
-    lab.etcd.members[leader].commit = 1;
+    lab.etcd.members[leader].commit_index = 1;
     assert_eq!(lab.etcd.check(), Err(Broken::LeaderCompleteness { member: leader as u32, index: 2 }));
     lab.etcd.check_leader_append_only(lab.fake.now);
     assert_eq!(lab.etcd.check(), Err(Broken::LeaderAppendOnly { member: leader as u32, index: 2 }));
 }
 
 #[test]
-fn the_self_check_detects_a_member_that_applies_a_different_entry() {
-    let mut lab = HarnessConfig::new(3, WITH_PRE_VOTE).build(1);
+fn the_raft_safety_check_detects_a_member_that_applies_a_different_entry() {
+    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
     let follower = lab.follower().0 as usize;
-    lab.etcd.members[follower].commit = 2;
+    lab.etcd.members[follower].commit_index = 2;
     assert_eq!(lab.etcd.check(), Err(Broken::StateMachineSafety { member: follower as u32, index: 2 }));
 }
 
 #[test]
-fn the_self_check_detects_logs_that_differ_before_a_common_entry() {
-    let mut lab = HarnessConfig::new(3, WITH_PRE_VOTE).build(1);
+fn the_raft_safety_check_detects_logs_that_differ_before_a_common_entry() {
+    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
     let terms: [&[u32]; 2] = [&[2, 4], &[3, 4]];
     for (member, terms) in terms.iter().enumerate() {
         for term in *terms {
@@ -102,8 +102,8 @@ fn the_self_check_detects_logs_that_differ_before_a_common_entry() {
 }
 
 #[test]
-fn the_self_check_detects_an_acknowledged_write_that_is_not_committed() {
-    let mut lab = HarnessConfig::new(3, WITH_PRE_VOTE).build(1);
+fn the_raft_safety_check_detects_an_acknowledged_write_that_is_not_committed() {
+    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
     lab.etcd.history.record_ack(2, 1);
     assert_eq!(lab.etcd.check(), Err(Broken::AcknowledgedIsStored { index: 2 }));
 }
@@ -113,7 +113,7 @@ fn the_self_check_detects_an_acknowledged_write_that_is_not_committed() {
 // not wait for the leader lease to expire.
 #[test]
 fn a_vote_is_persisted_across_a_crash() {
-    for version in [WITH_PRE_VOTE, WITHOUT_PRE_VOTE] {
+    for version in [ETCD_WITH_PRE_VOTE, ETCD_WITHOUT_PRE_VOTE] {
         let mut lab = HarnessConfig::new(3, version).build(1);
         lab.run_until(at_ms(2_000));
         let third = lab.leader();
@@ -121,10 +121,10 @@ fn a_vote_is_persisted_across_a_crash() {
         lab.send_signal(third, Signal::Kill);
         lab.etcd.campaign(first.0 as usize, Ask::HandOver, &mut lab.fake.ctx());
         while !lab.etcd.members[first.0 as usize].is_leader() {
-            let next = lab.fake.out.queue.next_time().expect("an election is under way");
+            let next = lab.fake.effects.queue.next_time().expect("an election is under way");
             lab.run_until(next);
         }
-        assert_eq!(lab.etcd.members[first.0 as usize].hard.term, 2);
+        assert_eq!(lab.etcd.members[first.0 as usize].hard_state.term, 2);
         lab.send_signal(first, Signal::Kill);
         lab.send_signal(voter, Signal::Kill);
         lab.start_member(voter);
@@ -132,7 +132,10 @@ fn a_vote_is_persisted_across_a_crash() {
         let asked = lab.fake.now;
         lab.etcd.campaign(third.0 as usize, Ask::HandOver, &mut lab.fake.ctx());
         lab.run_for(Span::millis(100));
-        assert_eq!(lab.etcd.members[third.0 as usize].hard.term, 2, "it asked for the term that the first has led");
+        assert_eq!(
+            lab.etcd.members[third.0 as usize].hard_state.term, 2,
+            "it asked for the term that the first has led"
+        );
         assert_eq!(lab.elections_since(asked), [], "{version}");
     }
 }

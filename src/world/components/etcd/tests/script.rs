@@ -10,8 +10,8 @@ pub(super) enum MemberAction {
     Kill,
     Terminate,
     Start,
-    Cut,
-    Mend,
+    Disconnect,
+    Reconnect,
     Write,
     /// Adds a new member, either as a learner or directly as a voter.
     Add {
@@ -29,8 +29,8 @@ fn any_fault_or_write() -> impl Strategy<Value = MemberAction> {
         2 => Just(MemberAction::Kill),
         1 => Just(MemberAction::Terminate),
         3 => Just(MemberAction::Start),
-        2 => Just(MemberAction::Cut),
-        3 => Just(MemberAction::Mend),
+        2 => Just(MemberAction::Disconnect),
+        3 => Just(MemberAction::Reconnect),
         8 => Just(MemberAction::Write),
     ]
 }
@@ -58,13 +58,13 @@ pub(super) fn any_script(length: usize) -> impl Strategy<Value = ActionScript> {
 }
 
 pub(super) fn any_config() -> impl Strategy<Value = (HarnessConfig, u64)> {
-    let version = prop_oneof![Just(WITH_PRE_VOTE), Just(WITHOUT_PRE_VOTE)];
+    let version = prop_oneof![Just(ETCD_WITH_PRE_VOTE), Just(ETCD_WITHOUT_PRE_VOTE)];
     let members = prop_oneof![Just(1_u32), Just(2), Just(3), Just(3), Just(4), Just(5)];
     (members, version, any::<bool>(), any::<u64>()).prop_map(|(members, version, spread, seed)| {
         let mut setup = HarnessConfig::new(members, version);
         if spread {
-            setup.network = Dist::Uniform { low: Span::micros(200), high: Span::millis(4) };
-            setup.fsync = Dist::Uniform { low: Span::millis(1), high: Span::millis(25) };
+            setup.network_delay = Dist::Uniform { low: Span::micros(200), high: Span::millis(4) };
+            setup.fsync_time = Dist::Uniform { low: Span::millis(1), high: Span::millis(25) };
         }
         (setup, seed)
     })
@@ -82,8 +82,8 @@ impl Harness {
                 MemberAction::Terminate => self.send_signal(member, Signal::Term),
                 MemberAction::Start if self.etcd.members[member.0 as usize].is_running() => {}
                 MemberAction::Start => self.start_member(member),
-                MemberAction::Cut => self.set_network_link(member, false),
-                MemberAction::Mend => self.set_network_link(member, true),
+                MemberAction::Disconnect => self.set_network_link(member, false),
+                MemberAction::Reconnect => self.set_network_link(member, true),
                 MemberAction::Write => self.propose(member, number as u32),
                 MemberAction::Add { learner } => self.add_member(*learner, number as u32),
                 MemberAction::Promote => self.try_change_membership(MemberChange::Promote(member), number as u32),

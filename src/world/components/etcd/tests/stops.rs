@@ -1,15 +1,15 @@
 use super::*;
 use crate::world::components::etcd::EtcdNotice;
 
-fn has_elapsed_secs(harness: &Harness, since: Time, n: u64) -> bool {
-    harness.fake.now.since(since) >= Span::secs(n)
+fn has_elapsed_secs(harness: &Harness, since: Time, seconds: u64) -> bool {
+    harness.fake.now.since(since) >= Span::secs(seconds)
 }
 
 // etcd server/embed/etcd.go, Close: shutdown first waits for clients (7 s with open watches), then transfers
 // leadership.
 #[test]
 fn leader_sigterm_needs_no_election_but_that_member_is_unavailable_for_7_s() {
-    for version in [WITH_PRE_VOTE, WITHOUT_PRE_VOTE] {
+    for version in [ETCD_WITH_PRE_VOTE, ETCD_WITHOUT_PRE_VOTE] {
         for seed in 0..50 {
             let mut lab = HarnessConfig::new(3, version).build(seed);
             lab.run_until(at_ms(1_000 + seed * 13));
@@ -37,9 +37,9 @@ fn leader_sigterm_needs_no_election_but_that_member_is_unavailable_for_7_s() {
 
 // etcd server/embed/etcd.go, stopServers: GracefulStop returns when no request and no stream is open.
 #[test]
-fn a_terminating_leader_without_watches_transfers_after_its_last_request() {
+fn a_terminating_leader_without_watches_transfers_leadership_after_its_last_request() {
     for seed in 0..50 {
-        let mut lab = HarnessConfig::new(3, WITHOUT_PRE_VOTE).build(seed);
+        let mut lab = HarnessConfig::new(3, ETCD_WITHOUT_PRE_VOTE).build(seed);
         lab.run_until(at_ms(1_000 + seed * 13));
         let (leader, asked) = (lab.leader(), lab.fake.now);
         lab.set_api_server_watching(leader, false);
@@ -55,7 +55,7 @@ fn a_terminating_leader_without_watches_transfers_after_its_last_request() {
 
 #[test]
 fn a_terminating_member_exits_once_its_api_server_stops_watching() {
-    let mut lab = HarnessConfig::new(3, WITH_PRE_VOTE).build(4);
+    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(4);
     lab.run_until(at_ms(1_000));
     let leader = lab.leader();
     lab.send_signal(leader, Signal::Term);
@@ -74,7 +74,7 @@ fn a_terminating_member_exits_once_its_api_server_stops_watching() {
 
 #[test]
 fn stopping_two_of_three_members_loses_quorum_until_it_is_restored() {
-    let mut lab = HarnessConfig::new(3, WITH_PRE_VOTE).build(11);
+    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(11);
     lab.run_until(at_ms(1_000));
     let all: Vec<MasterId> = (0..3).map(MasterId).collect();
     let leader = lab.leader();
@@ -93,14 +93,14 @@ fn stopping_two_of_three_members_loses_quorum_until_it_is_restored() {
     }
     assert!(lab.fake.now.since(back) < Span::secs(4), "{}", lab.fake.now.since(back));
     assert!(lab.etcd.serves(leader));
-    let quorums: Vec<_> = lab.facts.iter().filter(|(_, fact)| matches!(fact, Fact::QuorumIs { .. })).collect();
+    let quorums: Vec<_> = lab.trace_events.iter().filter(|(_, fact)| matches!(fact, Fact::QuorumIs { .. })).collect();
     let up: Vec<_> = quorums.iter().map(|(_, fact)| matches!(fact, Fact::QuorumIs { up: 1, voters: 3 })).collect();
     assert_eq!(up, [false, false, true, false], "3, 2, 1, 2 of 3 from {lost}");
 }
 
 #[test]
 fn stopping_one_of_two_members_loses_quorum() {
-    let mut lab = HarnessConfig::new(2, WITH_PRE_VOTE).build(2);
+    let mut lab = HarnessConfig::new(2, ETCD_WITH_PRE_VOTE).build(2);
     lab.run_until(at_ms(1_000));
     let (leader, follower) = (lab.leader(), lab.follower());
     assert!(lab.etcd.serves(leader) && lab.etcd.serves(follower));
@@ -117,7 +117,7 @@ fn stopping_one_of_two_members_loses_quorum() {
 #[test]
 fn a_single_member_cluster_has_a_leader_within_1_1_s_of_restarting() {
     for seed in 0..50 {
-        let mut lab = HarnessConfig::new(1, WITH_PRE_VOTE).build(seed);
+        let mut lab = HarnessConfig::new(1, ETCD_WITH_PRE_VOTE).build(seed);
         lab.run_until(at_ms(1_000 + seed));
         let only = MasterId(0);
         lab.propose(only, 1);
@@ -138,7 +138,7 @@ fn a_single_member_cluster_has_a_leader_within_1_1_s_of_restarting() {
 #[test]
 fn a_restarted_member_catches_up_and_one_that_is_far_behind_needs_a_snapshot() {
     for (writes, within) in [(100, Span::millis(150)), (5_100, Span::millis(2_500))] {
-        let mut lab = HarnessConfig::new(3, WITH_PRE_VOTE).build(4);
+        let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(4);
         lab.run_until(at_ms(1_000));
         let (leader, follower) = (lab.leader(), lab.follower());
         lab.send_signal(follower, Signal::Kill);
@@ -160,7 +160,7 @@ fn a_restarted_member_catches_up_and_one_that_is_far_behind_needs_a_snapshot() {
 #[test]
 fn a_restart_of_all_members_keeps_every_stored_write() {
     for seed in 0..20 {
-        let mut lab = HarnessConfig::new(3, WITHOUT_PRE_VOTE).build(seed);
+        let mut lab = HarnessConfig::new(3, ETCD_WITHOUT_PRE_VOTE).build(seed);
         lab.run_until(at_ms(1_000));
         (0..20).for_each(|request| lab.propose(MasterId(request % 3), request));
         lab.run_for(Span::millis(3 + seed % 5));

@@ -36,17 +36,17 @@ fn election_transcript(version: Version, seed: u64) -> String {
 // The expected message order follows etcd raft.go: campaign, Step, becomeLeader, maybeCommit.
 #[test]
 fn an_election_with_pre_vote_matches_its_snapshot() {
-    insta::assert_snapshot!(election_transcript(WITH_PRE_VOTE, 0));
+    insta::assert_snapshot!(election_transcript(ETCD_WITH_PRE_VOTE, 0));
 }
 
 // Follows the etcd documentation, learning/design-learner: add a learner, let it catch up, promote it, transfer
 // leadership, and remove the old member.
 #[test]
 fn a_replacement_through_a_learner_matches_its_snapshot() {
-    let mut lab = HarnessConfig::new(3, WITH_PRE_VOTE).build(0);
+    let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(0);
     lab.run_until(at_ms(10_000));
     let (began, old) = (lab.fake.now, lab.leader());
-    let heard = lab.facts.len();
+    let heard = lab.trace_events.len();
     let new = lab.allocate_member_id();
     let changed = |lab: &mut Harness, change: MemberChange, request: u32| {
         assert_eq!(lab.change_membership(change, request), Ok(()), "{change:?}");
@@ -59,7 +59,7 @@ fn a_replacement_through_a_learner_matches_its_snapshot() {
     lab.etcd.move_leader(old, Some(new), &mut lab.fake.ctx());
     lab.run_for(Span::secs(1));
     changed(&mut lab, MemberChange::Remove(old), 3);
-    let lines = lab.facts[heard..].iter().map(|(at, fact)| {
+    let lines = lab.trace_events[heard..].iter().map(|(at, fact)| {
         let micros = at.since(began).as_nanos() / 1_000;
         format!("{:>8}.{:03} ms  {fact:?}", micros / 1_000, micros % 1_000)
     });
@@ -68,5 +68,5 @@ fn a_replacement_through_a_learner_matches_its_snapshot() {
 
 #[test]
 fn an_election_without_pre_vote_matches_its_snapshot() {
-    insta::assert_snapshot!(election_transcript(WITHOUT_PRE_VOTE, 0));
+    insta::assert_snapshot!(election_transcript(ETCD_WITHOUT_PRE_VOTE, 0));
 }

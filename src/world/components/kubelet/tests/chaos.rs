@@ -1,10 +1,10 @@
 //! Property tests that apply random sequences of pod operations and faults to a kubelet. Its pods must converge to the
 //! state in the API server, with no events left pending.
 
-use super::harness::{Harness, NODE, probe_spec};
+use super::harness::{Harness, TEST_NODE_ID, probe_spec};
 use crate::base::{Span, Version};
 use crate::world::components::kubelet::KubeletNotice;
-use crate::world::components::kubelet::worker::WorkerStage;
+use crate::world::components::kubelet::worker::PodWorkerStage;
 use crate::world::ids::{AppId, PodId};
 use crate::world::spec::OnSigterm;
 use crate::world::store::{ApiError, Change};
@@ -16,34 +16,34 @@ use proptest::prelude::*;
 enum ChaosAction {
     Bind(u32),
     Delete(usize),
-    Shorten(usize),
-    Force(usize),
+    DeleteWithShortGrace(usize),
+    ForceDelete(usize),
     Crash(usize),
     Hang(usize),
     Recover(usize),
-    Restart,
-    Served(bool),
-    Failing(bool),
-    Deaf,
+    RestartKubelet,
+    NotifyApiAvailable(bool),
+    SetWritesFailing(bool),
+    StopWatch,
     Relist,
-    Power,
+    PowerCycle,
 }
 
 fn any_action() -> impl Strategy<Value = ChaosAction> {
     prop_oneof![
         4 => (0_u32..2).prop_map(ChaosAction::Bind),
         3 => (0_usize..9).prop_map(ChaosAction::Delete),
-        1 => (0_usize..9).prop_map(ChaosAction::Shorten),
-        1 => (0_usize..9).prop_map(ChaosAction::Force),
+        1 => (0_usize..9).prop_map(ChaosAction::DeleteWithShortGrace),
+        1 => (0_usize..9).prop_map(ChaosAction::ForceDelete),
         2 => (0_usize..9).prop_map(ChaosAction::Crash),
         1 => (0_usize..9).prop_map(ChaosAction::Hang),
         1 => (0_usize..9).prop_map(ChaosAction::Recover),
-        1 => Just(ChaosAction::Restart),
-        1 => any::<bool>().prop_map(ChaosAction::Served),
-        1 => any::<bool>().prop_map(ChaosAction::Failing),
-        1 => Just(ChaosAction::Deaf),
+        1 => Just(ChaosAction::RestartKubelet),
+        1 => any::<bool>().prop_map(ChaosAction::NotifyApiAvailable),
+        1 => any::<bool>().prop_map(ChaosAction::SetWritesFailing),
+        1 => Just(ChaosAction::StopWatch),
         1 => Just(ChaosAction::Relist),
-        1 => Just(ChaosAction::Power),
+        1 => Just(ChaosAction::PowerCycle),
     ]
 }
 
@@ -57,12 +57,12 @@ fn apply_action(harness: &mut Harness, version: Version, action: ChaosAction) {
             harness.bind_new_pod_of(AppId(app));
         }
         ChaosAction::Delete(n) => exists(harness, n).into_iter().for_each(|pod| harness.delete_pod(pod)),
-        ChaosAction::Shorten(n) => {
+        ChaosAction::DeleteWithShortGrace(n) => {
             if let Some(pod) = exists(harness, n) {
                 harness.apply_write(Change::DeletePod { pod, grace: Some(Span::secs(3)) });
             }
         }
-        ChaosAction::Force(n) => {
+        ChaosAction::ForceDelete(n) => {
             exists(harness, n).into_iter().for_each(|pod| harness.apply_write(Change::RemovePod { pod }))
         }
         ChaosAction::Crash(n) => running_pod(harness, n).into_iter().for_each(|pod| harness.crash_container(pod)),
@@ -72,33 +72,35 @@ fn apply_action(harness: &mut Harness, version: Version, action: ChaosAction) {
         ChaosAction::Recover(n) => {
             running_pod(harness, n).into_iter().for_each(|pod| harness.set_serving(pod, Serving::Open))
         }
-        ChaosAction::Restart => harness.with_kubelets(|kubelets, ctx| kubelets.restart(NODE, ctx)),
-        ChaosAction::Served(served) => harness.with_kubelets(|kubelets, ctx| kubelets.served(NODE, served, ctx)),
-        ChaosAction::Failing(failing) => harness.failing = failing.then_some(ApiError::Timeout),
-        ChaosAction::Deaf => harness.watching = false,
+        ChaosAction::RestartKubelet => harness.with_kubelets(|kubelets, ctx| kubelets.restart(TEST_NODE_ID, ctx)),
+        ChaosAction::NotifyApiAvailable(served) => {
+            harness.with_kubelets(|kubelets, ctx| kubelets.served(TEST_NODE_ID, served, ctx))
+        }
+        ChaosAction::SetWritesFailing(failing) => harness.injected_api_error = failing.then_some(ApiError::Timeout),
+        ChaosAction::StopWatch => harness.watching = false,
         ChaosAction::Relist => harness.relist(),
-        ChaosAction::Power => {
-            harness.with_kubelets(|kubelets, ctx| kubelets.machine_off(NODE, ctx));
+        ChaosAction::PowerCycle => {
+            harness.with_kubelets(|kubelets, ctx| kubelets.machine_off(TEST_NODE_ID, ctx));
             harness.run_for(Span::secs(5));
-            harness.with_kubelets(|kubelets, ctx| kubelets.machine_up(NODE, version, ctx));
-            harness.with_kubelets(|kubelets, ctx| kubelets.served(NODE, true, ctx));
+            harness.with_kubelets(|kubelets, ctx| kubelets.machine_up(TEST_NODE_ID, version, ctx));
+            harness.with_kubelets(|kubelets, ctx| kubelets.served(TEST_NODE_ID, true, ctx));
         }
     }
 }
 
 /// Whether any pod worker on the node is in a stage that waits for the container runtime, even if the kubelet is down.
 fn waits_for_runtime(harness: &Harness) -> bool {
-    let pods = &harness.kubelets.nodes[NODE].pods;
+    let pods = &harness.kubelets.nodes[TEST_NODE_ID].pods;
     let stage = |pod: &PodId| harness.kubelets.workers.get(*pod).map(|worker| worker.stage);
-    pods.iter()
-        .filter_map(stage)
-        .any(|stage| matches!(stage, WorkerStage::Sandbox | WorkerStage::Starting | WorkerStage::Removing))
+    pods.iter().filter_map(stage).any(|stage| {
+        matches!(stage, PodWorkerStage::CreatingSandbox | PodWorkerStage::Starting | PodWorkerStage::RemovingSandbox)
+    })
 }
 
-/// Returns the id of pod `n` if its container is running.
-fn running_pod(harness: &Harness, n: usize) -> Option<PodId> {
-    let pod = PodId(n as u32);
-    harness.kubelets.workers.get(pod).filter(|worker| worker.alive).map(|_| pod)
+/// Returns the id of pod `pod_index` if its container is running.
+fn running_pod(harness: &Harness, pod_index: usize) -> Option<PodId> {
+    let pod = PodId(pod_index as u32);
+    harness.kubelets.workers.get(pod).filter(|worker| worker.process_running).map(|_| pod)
 }
 
 proptest! {
@@ -106,7 +108,7 @@ proptest! {
 
     #[test]
     fn pods_converge_to_the_api_state_after_any_sequence_of_faults(
-        blows in proptest::collection::vec((0_u64..30_000, any_action()), 1..30),
+        steps in proptest::collection::vec((0_u64..30_000, any_action()), 1..30),
         minor in prop_oneof![Just(14_u16), Just(20), Just(24), Just(32), Just(35)],
         on_sigterm in prop_oneof![Just(OnSigterm::Exit), Just(OnSigterm::Ignore)],
         startup in any::<bool>(),
@@ -118,12 +120,12 @@ proptest! {
             app.liveness = probe_spec(10, 1, 3);
             app.startup = if startup { probe_spec(3, 1, 5) } else { None };
         });
-        for (wait, blow) in blows {
+        for (wait, blow) in steps {
             apply_action(&mut bench, version, blow);
             bench.run_for(Span::millis(wait));
         }
-        bench.failing = None;
-        bench.with_kubelets(|kubelets, ctx| kubelets.served(NODE, true, ctx));
+        bench.injected_api_error = None;
+        bench.with_kubelets(|kubelets, ctx| kubelets.served(TEST_NODE_ID, true, ctx));
         bench.relist();
         bench.run_for(Span::mins(30));
         for pod in bench.fake.store.pods().ids() {
@@ -142,37 +144,37 @@ proptest! {
             }
             prop_assert_eq!(there, !object.gone);
         }
-        prop_assert!(bench.fake.out.queue.is_empty(), "{} events pending", bench.fake.out.queue.len());
-        prop_assert!(bench.fake.pulses.is_beating(NODE));
+        prop_assert!(bench.fake.effects.queue.is_empty(), "{} events pending", bench.fake.effects.queue.len());
+        prop_assert!(bench.fake.node_heartbeats.is_beating(TEST_NODE_ID));
     }
 
     // While the kubelet is down, a pod worker stays in its stage although the runtime completes its operation. The
     // per-step check is therefore skipped after a restart or power loss; the final check still applies.
     #[test]
     fn the_runtime_is_busy_while_a_pod_worker_waits_for_it_and_ends_idle(
-        blows in proptest::collection::vec((0_u64..3_000, any_action()), 1..30),
+        steps in proptest::collection::vec((0_u64..3_000, any_action()), 1..30),
         minor in prop_oneof![Just(20_u16), Just(32)],
     ) {
         let version = Version::new(1, minor, 2);
         let mut bench = Harness::new(version, |app| app.image_pull = fixed_ms(7_000));
         bench.fake.spec.control_plane.etcd.fsync_busy = Some(fixed_ms(80));
         let mut stopped = false;
-        for (wait, blow) in blows {
-            stopped |= matches!(blow, ChaosAction::Restart | ChaosAction::Power);
+        for (wait, blow) in steps {
+            stopped |= matches!(blow, ChaosAction::RestartKubelet | ChaosAction::PowerCycle);
             apply_action(&mut bench, version, blow);
             bench.run_for(Span::millis(wait));
-            let works = bench.kubelets.nodes[NODE].works_until > bench.fake.now;
+            let works = bench.kubelets.nodes[TEST_NODE_ID].runtime_busy_until > bench.fake.now;
             prop_assert!(stopped || works || !waits_for_runtime(&bench), "{}", bench.now_secs());
         }
-        bench.failing = None;
-        bench.with_kubelets(|kubelets, ctx| kubelets.served(NODE, true, ctx));
+        bench.injected_api_error = None;
+        bench.with_kubelets(|kubelets, ctx| kubelets.served(TEST_NODE_ID, true, ctx));
         bench.relist();
         bench.run_for(Span::mins(30));
-        prop_assert!(bench.kubelets.nodes[NODE].works_until <= bench.fake.now);
+        prop_assert!(bench.kubelets.nodes[TEST_NODE_ID].runtime_busy_until <= bench.fake.now);
         let told = bench.notices.iter().rev().find_map(|(_, notice)| match notice {
-            KubeletNotice::RuntimeWorks(NODE, until) => Some(*until),
+            KubeletNotice::RuntimeWorks(TEST_NODE_ID, until) => Some(*until),
             _ => None,
         });
-        prop_assert_eq!(told.unwrap_or_default(), bench.kubelets.nodes[NODE].works_until);
+        prop_assert_eq!(told.unwrap_or_default(), bench.kubelets.nodes[TEST_NODE_ID].runtime_busy_until);
     }
 }

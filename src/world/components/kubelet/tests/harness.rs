@@ -11,8 +11,8 @@ use crate::world::store::{ApiError, Change, NodeObject, NodeReady, PodObject, Re
 use crate::world::tables::serving::Serving;
 use crate::world::testkit::{FakeCluster, small_spec};
 
-pub(crate) const NODE: NodeId = NodeId(0);
-const APP: AppId = AppId(0);
+pub(crate) const TEST_NODE_ID: NodeId = NodeId(0);
+const TEST_APP_ID: AppId = AppId(0);
 
 /// A scheduled action of the workload's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,15 +25,15 @@ pub(crate) struct Harness {
     pub(crate) fake: FakeCluster,
     pub(crate) kubelets: Kubelets,
     client: ClientId,
-    acts: Vec<(Time, PodId, ProcessAction)>,
+    scheduled_actions: Vec<(Time, PodId, ProcessAction)>,
     /// All trace events emitted so far, with their times.
-    pub(crate) facts: Vec<(Time, Fact)>,
+    pub(crate) trace_events: Vec<(Time, Fact)>,
     /// All notices that the kubelet has sent to other components, with their times.
     pub(crate) notices: Vec<(Time, KubeletNotice)>,
     /// All API writes that the kubelet has attempted, with their times.
     pub(crate) writes: Vec<(Time, Change)>,
     /// If set, the kubelet's API writes fail with this error.
-    pub(crate) failing: Option<ApiError>,
+    pub(crate) injected_api_error: Option<ApiError>,
     /// Whether the kubelet's watch delivers events.
     pub(crate) watching: bool,
 }
@@ -48,38 +48,37 @@ impl Harness {
     /// Creates a harness whose node has not booted yet. `customize_workload` customizes the workload.
     pub(crate) fn without_kubelet(version: Version, customize_workload: impl FnOnce(&mut AppSpec)) -> Harness {
         let mut spec: Spec = small_spec();
-        customize_workload(&mut spec.apps[APP]);
+        customize_workload(&mut spec.apps[TEST_APP_ID]);
         // Add a second workload with the same settings but a separate image.
-        let mut other = spec.apps[APP].clone();
+        let mut other = spec.apps[TEST_APP_ID].clone();
         other.name = "other".to_owned();
         spec.apps.push(other);
         spec.control_plane.from = version;
         let mut fake = FakeCluster::new(spec, 7);
         fake.store.add_machine(NodeObject::unregistered());
-        fake.pulses.add(Time::ZERO);
+        fake.node_heartbeats.add(Time::ZERO);
         let client = fake.watches.add(Revision(1));
         let mut kubelets = Kubelets::new();
-        kubelets.add(NODE, Name::new("workers").part(0), client, Some(PoolId(0)), &mut fake.ctx());
+        kubelets.add(TEST_NODE_ID, Name::new("workers").part(0), client, Some(PoolId(0)), &mut fake.ctx());
         Harness {
             fake,
             kubelets,
             client,
-            acts: Vec::new(),
-            facts: Vec::new(),
+            scheduled_actions: Vec::new(),
+            trace_events: Vec::new(),
             notices: Vec::new(),
             writes: Vec::new(),
-            failing: None,
+            injected_api_error: None,
             watching: true,
         }
     }
     fn start_initial_kubelet(&mut self, version: Version) {
-        self.apply_write(Change::RegisterNode { node: NODE, version });
-        self.apply_write(Change::NodeStatus { node: NODE, ready: NodeReady::True });
-        self.kubelets.begin(NODE, &[], &mut self.fake.ctx());
+        self.apply_write(Change::RegisterNode { node: TEST_NODE_ID, version });
+        self.apply_write(Change::NodeStatus { node: TEST_NODE_ID, ready: NodeReady::True });
+        self.kubelets.begin(TEST_NODE_ID, &[], &mut self.fake.ctx());
         self.flush_effects();
     }
 
-    /// The current simulated time, in seconds.
     pub(crate) fn now_secs(&self) -> f64 {
         self.fake.now.secs_f64()
     }
@@ -97,7 +96,7 @@ impl Harness {
     pub(crate) fn bind_new_pod_of(&mut self, app: AppId) -> PodId {
         self.apply_write(Change::CreatePod { set: SetId(app.0) });
         let pod = PodId((self.fake.store.pods().len() - 1) as u32);
-        self.apply_write(Change::Bind { pod, node: NODE });
+        self.apply_write(Change::Bind { pod, node: TEST_NODE_ID });
         pod
     }
     /// Creates and binds a pod, runs for 60 s, and asserts that the pod is Ready.
@@ -111,7 +110,6 @@ impl Harness {
     pub(crate) fn delete_pod(&mut self, pod: PodId) {
         self.apply_write(Change::DeletePod { pod, grace: None });
     }
-    /// Returns the current Pod object.
     pub(crate) fn pod_object(&self, pod: PodId) -> PodObject {
         self.fake.store.pods().now(pod)
     }
@@ -137,8 +135,8 @@ impl Harness {
     }
     /// Returns when the trace event `fact` was first emitted at or after `since_secs`, in seconds.
     pub(crate) fn first_emitted_at_secs(&self, fact: Fact, since_secs: f64) -> f64 {
-        let found = self.facts.iter().find(|(at, told)| *told == fact && at.secs_f64() >= since_secs);
-        found.unwrap_or_else(|| panic!("{fact:?} was not told: {:?}", self.facts)).0.secs_f64()
+        let found = self.trace_events.iter().find(|(at, told)| *told == fact && at.secs_f64() >= since_secs);
+        found.unwrap_or_else(|| panic!("{fact:?} was not told: {:?}", self.trace_events)).0.secs_f64()
     }
     /// Returns each readiness change that the kubelet reported for the pod, as (time in seconds, ready).
     pub(crate) fn readiness_changes(&self, pod: PodId) -> Vec<(f64, bool)> {
@@ -155,21 +153,20 @@ impl Harness {
         removal.expect("the object was removed").0.secs_f64()
     }
 
-    /// Advances the simulation by `span`.
     pub(crate) fn run_for(&mut self, span: Span) {
         let end = self.fake.now + span;
         loop {
-            let event = self.fake.out.queue.next_time().unwrap_or(Time::NEVER);
-            self.acts.sort_by_key(|(at, ..)| *at);
-            let act = self.acts.first().map_or(Time::NEVER, |(at, ..)| *at);
+            let event = self.fake.effects.queue.next_time().unwrap_or(Time::NEVER);
+            self.scheduled_actions.sort_by_key(|(at, ..)| *at);
+            let act = self.scheduled_actions.first().map_or(Time::NEVER, |(at, ..)| *at);
             if event.min(act) > end {
                 break;
             }
             self.fake.now = event.min(act);
             if act <= event {
-                let (_, pod, act) = self.acts.remove(0);
+                let (_, pod, act) = self.scheduled_actions.remove(0);
                 self.perform_action(pod, act);
-            } else if let Some(popped) = self.fake.out.queue.pop()
+            } else if let Some(popped) = self.fake.effects.queue.pop()
                 && let Event::Kubelet(event) = popped.event
             {
                 self.kubelets.step(event, &mut self.fake.ctx());
@@ -189,19 +186,19 @@ impl Harness {
     fn flush_effects(&mut self) {
         loop {
             let now = self.fake.now;
-            self.facts.extend(std::mem::take(&mut self.fake.out.facts).into_iter().map(|fact| (now, fact)));
-            let notices = std::mem::take(&mut self.fake.out.notices);
-            let requests = std::mem::take(&mut self.fake.out.requests);
+            self.trace_events.extend(std::mem::take(&mut self.fake.effects.facts).into_iter().map(|fact| (now, fact)));
+            let notices = std::mem::take(&mut self.fake.effects.notices);
+            let requests = std::mem::take(&mut self.fake.effects.requests);
             if notices.is_empty() && requests.is_empty() {
                 return;
             }
             for notice in notices {
                 let Notice::Kubelet(notice) = notice else { continue };
                 self.notices.push((now, notice));
-                self.simulate_workload(notice);
+                self.simulate_process_reaction(notice);
             }
             for request in requests {
-                let result = match self.failing {
+                let result = match self.injected_api_error {
                     Some(error) => Err(error),
                     None => self.fake.store.apply(&request.change, now).map(|_| ()),
                 };
@@ -213,27 +210,27 @@ impl Harness {
                 };
                 if let Some(ReplyTo::Kubelet { node, token }) = to {
                     let answer = KubeletEvent::Answer { node, token, result };
-                    self.fake.out.queue.push(now, Event::Kubelet(answer));
+                    self.fake.effects.queue.push(now, Event::Kubelet(answer));
                 }
             }
             self.deliver_watch_events();
         }
     }
-    fn simulate_workload(&mut self, notice: KubeletNotice) {
-        let app = &self.fake.spec.apps[APP];
+    fn simulate_process_reaction(&mut self, notice: KubeletNotice) {
+        let app = &self.fake.spec.apps[TEST_APP_ID];
         match notice {
             KubeletNotice::ContainerStarted(pod) => {
-                self.acts.push((self.fake.now + app.start_up.median(), pod, ProcessAction::Listen));
+                self.scheduled_actions.push((self.fake.now + app.start_up.median(), pod, ProcessAction::Listen));
             }
             KubeletNotice::Sigterm(pod) if app.on_sigterm != OnSigterm::Ignore => {
-                self.acts.push((self.fake.now + app.reaction.median(), pod, ProcessAction::Exit));
+                self.scheduled_actions.push((self.fake.now + app.reaction.median(), pod, ProcessAction::Exit));
             }
             KubeletNotice::SandboxReady(pod) | KubeletNotice::Sigkill(pod) => {
-                self.acts.retain(|(_, of, _)| *of != pod);
+                self.scheduled_actions.retain(|(_, of, _)| *of != pod);
                 self.set_serving(pod, Serving::Refusing);
             }
             KubeletNotice::SandboxRemoved(pod) => self.set_serving(pod, Serving::Silent),
-            KubeletNotice::Pulse(node, beating) => self.fake.pulses.set(node, beating, self.fake.now),
+            KubeletNotice::Pulse(node, beating) => self.fake.node_heartbeats.set(node, beating, self.fake.now),
             _ => {}
         }
     }
@@ -242,7 +239,7 @@ impl Harness {
         let (from, to) = (self.fake.watches.cursor(self.client), self.fake.store.revision());
         if self.watching && from < to {
             self.fake.watches.cursor_mut(self.client).revision = to;
-            self.kubelets.heard(NODE, from, to, &mut self.fake.ctx());
+            self.kubelets.heard(TEST_NODE_ID, from, to, &mut self.fake.ctx());
         }
     }
     /// Re-enables the kubelet's watch and makes the kubelet relist.
@@ -250,7 +247,7 @@ impl Harness {
         self.watching = true;
         let at = self.fake.store.revision();
         self.fake.watches.cursor_mut(self.client).revision = at;
-        self.kubelets.relist_from_api(NODE, at, &mut self.fake.ctx());
+        self.kubelets.relist_from_api(TEST_NODE_ID, at, &mut self.fake.ctx());
         self.flush_effects();
     }
 }

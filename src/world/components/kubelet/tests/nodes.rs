@@ -1,6 +1,6 @@
 //! Tests of the node lifecycle: registration, heartbeats, power loss and status updates after an API server outage.
 
-use super::harness::{Harness, NODE, probe_spec};
+use super::harness::{Harness, TEST_NODE_ID, probe_spec};
 use super::{V1_20, V1_32, count_notices};
 use crate::base::{Span, Time};
 use crate::engine::Dist;
@@ -16,30 +16,30 @@ use crate::world::testkit::fixed_ms;
 #[test]
 fn a_new_node_registers_sends_heartbeats_and_becomes_ready() {
     let mut bench = Harness::without_kubelet(V1_20, |_| {});
-    bench.with_kubelets(|kubelets, ctx| kubelets.machine_up(NODE, V1_20, ctx));
-    bench.with_kubelets(|kubelets, ctx| kubelets.served(NODE, true, ctx));
+    bench.with_kubelets(|kubelets, ctx| kubelets.machine_up(TEST_NODE_ID, V1_20, ctx));
+    bench.with_kubelets(|kubelets, ctx| kubelets.served(TEST_NODE_ID, true, ctx));
     bench.run_for(Span::secs(5));
-    assert!(bench.fake.store.nodes().now(NODE).exists && bench.fake.pulses.is_beating(NODE));
-    assert_eq!(bench.fake.store.nodes().now(NODE).ready, NodeReady::False);
+    assert!(bench.fake.store.nodes().now(TEST_NODE_ID).exists && bench.fake.node_heartbeats.is_beating(TEST_NODE_ID));
+    assert_eq!(bench.fake.store.nodes().now(TEST_NODE_ID).ready, NodeReady::False);
     bench.run_for(Span::secs(20));
-    let node = bench.fake.store.nodes().now(NODE);
+    let node = bench.fake.store.nodes().now(TEST_NODE_ID);
     assert_eq!((node.ready, node.version), (NodeReady::True, V1_20));
     assert_eq!(node.ready_since, Time::ZERO + Span::secs(12));
-    assert!(bench.fake.out.queue.is_empty(), "a quiet node needs no events");
+    assert!(bench.fake.effects.queue.is_empty(), "a quiet node needs no events");
 }
 
 #[test]
 fn node_registration_is_retried_with_backoff() {
     let mut bench = Harness::without_kubelet(V1_20, |_| {});
-    bench.failing = Some(ApiError::Refused);
-    bench.with_kubelets(|kubelets, ctx| kubelets.machine_up(NODE, V1_20, ctx));
-    bench.with_kubelets(|kubelets, ctx| kubelets.served(NODE, true, ctx));
+    bench.injected_api_error = Some(ApiError::Refused);
+    bench.with_kubelets(|kubelets, ctx| kubelets.machine_up(TEST_NODE_ID, V1_20, ctx));
+    bench.with_kubelets(|kubelets, ctx| kubelets.served(TEST_NODE_ID, true, ctx));
     bench.run_for(Span::secs(30));
     let tries: Vec<f64> = bench.writes.iter().map(|(at, _)| (at.secs_f64() * 10.0).round() / 10.0).collect();
     assert_eq!(tries[..9], [2.0, 2.1, 2.3, 2.7, 3.5, 5.1, 8.3, 14.7, 21.7]);
-    bench.failing = None;
+    bench.injected_api_error = None;
     bench.run_for(Span::secs(30));
-    assert_eq!(bench.fake.store.nodes().now(NODE).ready, NodeReady::True);
+    assert_eq!(bench.fake.store.nodes().now(TEST_NODE_ID).ready, NodeReady::True);
 }
 
 /// A node that loses power sends no status update (Kubernetes docs, "Node failure").
@@ -48,13 +48,13 @@ fn a_node_that_loses_power_stops_heartbeats_without_a_status_update() {
     let mut bench = Harness::new(V1_20, |_| {});
     let pod = bench.start_ready_pod();
     let written = bench.writes.len();
-    bench.with_kubelets(|kubelets, ctx| kubelets.machine_off(NODE, ctx));
+    bench.with_kubelets(|kubelets, ctx| kubelets.machine_off(TEST_NODE_ID, ctx));
     bench.run_for(Span::secs(600));
     assert_eq!(bench.writes.len(), written);
     assert_eq!(count_notices(&bench, |notice| *notice == KubeletNotice::SandboxRemoved(pod)), 1);
-    assert!(!bench.fake.pulses.is_beating(NODE));
+    assert!(!bench.fake.node_heartbeats.is_beating(TEST_NODE_ID));
     assert!(bench.pod_object(pod).ready, "the API does not know");
-    assert!(bench.fake.out.queue.is_empty());
+    assert!(bench.fake.effects.queue.is_empty());
 }
 
 #[test]
@@ -62,11 +62,11 @@ fn node_shutdown_sends_sigterm_without_pre_stop_hook_or_status_update() {
     let mut bench = Harness::new(V1_20, |_| {});
     let pod = bench.start_ready_pod();
     let (written, at) = (bench.writes.len(), bench.now_secs());
-    bench.with_kubelets(|kubelets, ctx| kubelets.machine_stops(NODE, ctx));
+    bench.with_kubelets(|kubelets, ctx| kubelets.machine_stops(TEST_NODE_ID, ctx));
     bench.run_for(Span::secs(60));
     assert_eq!(bench.first_emitted_at_secs(Fact::PodTerminating { pod }, at), at);
     assert_eq!(bench.writes.len(), written);
-    bench.with_kubelets(|kubelets, ctx| kubelets.machine_off(NODE, ctx));
+    bench.with_kubelets(|kubelets, ctx| kubelets.machine_off(TEST_NODE_ID, ctx));
     assert_eq!(count_notices(&bench, |notice| matches!(notice, KubeletNotice::Sigkill(_))), 0, "it had exited");
 }
 
@@ -74,10 +74,10 @@ fn node_shutdown_sends_sigterm_without_pre_stop_hook_or_status_update() {
 fn a_rebooted_node_restarts_its_pods() {
     let mut bench = Harness::new(V1_20, |_| {});
     let pod = bench.start_ready_pod();
-    bench.with_kubelets(|kubelets, ctx| kubelets.machine_off(NODE, ctx));
+    bench.with_kubelets(|kubelets, ctx| kubelets.machine_off(TEST_NODE_ID, ctx));
     bench.run_for(Span::secs(60));
-    bench.with_kubelets(|kubelets, ctx| kubelets.machine_up(NODE, V1_20, ctx));
-    bench.with_kubelets(|kubelets, ctx| kubelets.served(NODE, true, ctx));
+    bench.with_kubelets(|kubelets, ctx| kubelets.machine_up(TEST_NODE_ID, V1_20, ctx));
+    bench.with_kubelets(|kubelets, ctx| kubelets.served(TEST_NODE_ID, true, ctx));
     bench.run_for(Span::secs(60));
     let readiness: Vec<bool> = bench.readiness_changes(pod).into_iter().map(|(_, ready)| ready).collect();
     assert_eq!(readiness, [true, false, true]);
@@ -89,32 +89,32 @@ fn a_rebooted_node_restarts_its_pods() {
 fn status_changes_during_an_api_outage_are_sent_in_the_next_status_sync() {
     let mut bench = Harness::new(V1_20, |app| app.readiness = probe_spec(1, 1, 1));
     let pod = bench.start_ready_pod();
-    bench.with_kubelets(|kubelets, ctx| kubelets.served(NODE, false, ctx));
-    assert!(!bench.fake.pulses.is_beating(NODE));
+    bench.with_kubelets(|kubelets, ctx| kubelets.served(TEST_NODE_ID, false, ctx));
+    assert!(!bench.fake.node_heartbeats.is_beating(TEST_NODE_ID));
     bench.set_serving(pod, Serving::Refusing);
     bench.run_for(Span::secs(60));
     assert_eq!(bench.readiness_changes(pod).len(), 1);
     let back = bench.now_secs();
-    bench.with_kubelets(|kubelets, ctx| kubelets.served(NODE, true, ctx));
+    bench.with_kubelets(|kubelets, ctx| kubelets.served(TEST_NODE_ID, true, ctx));
     bench.run_for(Span::secs(11));
     let (posted, ready) = bench.readiness_changes(pod)[1];
     assert!(!ready && posted - back <= 10.0, "{posted}");
-    assert!(bench.fake.pulses.is_beating(NODE));
+    assert!(bench.fake.node_heartbeats.is_beating(TEST_NODE_ID));
 }
 
 #[test]
 fn a_failed_status_update_is_retried_in_the_next_status_sync() {
     let mut bench = Harness::new(V1_20, |app| app.readiness = probe_spec(1, 1, 1));
     let pod = bench.start_ready_pod();
-    bench.failing = Some(ApiError::Unavailable);
+    bench.injected_api_error = Some(ApiError::Unavailable);
     bench.set_serving(pod, Serving::Refusing);
     bench.run_for(Span::secs(35));
-    bench.failing = None;
+    bench.injected_api_error = None;
     assert!(bench.pod_object(pod).ready);
     bench.run_for(Span::secs(11));
     assert!(!bench.pod_object(pod).ready);
     bench.run_for(Span::secs(60));
-    assert!(bench.fake.out.queue.is_empty(), "nothing is left to do");
+    assert!(bench.fake.effects.queue.is_empty(), "nothing is left to do");
 }
 
 /// The node lifecycle controller marks all pods of a lost node not Ready. A kubelet that reconnects corrects the pod
@@ -124,12 +124,12 @@ fn a_wrong_not_ready_status_is_corrected_within_one_status_sync() {
     let mut bench = Harness::new(V1_20, |_| {});
     let pod = bench.start_ready_pod();
     bench.apply_write(Change::PodStatus { pod, phase: Phase::Running, ready: false });
-    bench.apply_write(Change::NodeStatus { node: NODE, ready: NodeReady::Unknown });
+    bench.apply_write(Change::NodeStatus { node: TEST_NODE_ID, ready: NodeReady::Unknown });
     bench.run_for(Span::secs(11));
     assert!(bench.pod_object(pod).ready);
-    assert_eq!(bench.fake.store.nodes().now(NODE).ready, NodeReady::True);
+    assert_eq!(bench.fake.store.nodes().now(TEST_NODE_ID).ready, NodeReady::True);
     bench.run_for(Span::secs(60));
-    assert!(bench.fake.out.queue.is_empty());
+    assert!(bench.fake.effects.queue.is_empty());
 }
 
 #[test]
@@ -142,7 +142,7 @@ fn an_idle_node_has_no_pending_event() {
     let pods: Vec<PodId> = (0..20).map(|_| bench.bind_new_pod()).collect();
     bench.run_for(Span::secs(100));
     assert!(pods.iter().all(|pod| bench.pod_object(*pod).ready));
-    assert!(bench.fake.out.queue.is_empty(), "{} events pending", bench.fake.out.queue.len());
+    assert!(bench.fake.effects.queue.is_empty(), "{} events pending", bench.fake.effects.queue.len());
 }
 
 /// Timings in this test: pod worker 10 ms, sandbox creation 500 ms, container start 200 ms. After the container stops,
@@ -151,7 +151,7 @@ fn an_idle_node_has_no_pending_event() {
 fn the_runtime_is_busy_until_its_operations_finish_or_the_node_powers_off() {
     let mut bench = Harness::new(V1_32, |app| app.readiness = None);
     bench.fake.spec.control_plane.etcd.fsync_busy = Some(fixed_ms(80));
-    let until = |bench: &Harness| bench.kubelets.nodes[NODE].works_until.secs_f64();
+    let until = |bench: &Harness| bench.kubelets.nodes[TEST_NODE_ID].runtime_busy_until.secs_f64();
     bench.bind_new_pod();
     bench.run_for(Span::millis(5));
     assert_eq!(until(&bench), 0.0, "nothing is asked of it yet");
@@ -163,7 +163,7 @@ fn the_runtime_is_busy_until_its_operations_finish_or_the_node_powers_off() {
     bench.bind_new_pod();
     bench.run_for(Span::millis(50));
     assert!(until(&bench) > bench.now_secs());
-    bench.with_kubelets(|kubelets, ctx| kubelets.machine_off(NODE, ctx));
+    bench.with_kubelets(|kubelets, ctx| kubelets.machine_off(TEST_NODE_ID, ctx));
     assert!(until(&bench) <= bench.now_secs() && bench.now_secs() < began + 0.1, "{}", until(&bench));
 }
 

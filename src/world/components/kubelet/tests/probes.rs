@@ -1,6 +1,6 @@
 //! Tests of probes and container readiness.
 
-use super::harness::{Harness, NODE, probe_spec};
+use super::harness::{Harness, TEST_NODE_ID, probe_spec};
 use super::{V1_20, V1_32, count_notices};
 use crate::base::Span;
 use crate::world::components::kubelet::KubeletNotice;
@@ -74,7 +74,7 @@ fn failures_below_the_threshold_do_not_change_readiness() {
     bench.set_serving(pod, Serving::Open);
     bench.run_for(Span::secs(100));
     assert_eq!(bench.readiness_changes(pod).len(), 1);
-    assert!(bench.fake.out.queue.is_empty());
+    assert!(bench.fake.effects.queue.is_empty());
 }
 
 /// A probe that gets no response fails only after `timeoutSeconds` (`pkg/kubelet/prober/prober.go`).
@@ -94,7 +94,7 @@ fn an_unanswered_probe_fails_one_timeout_later_than_a_refused_one() {
 
 /// `doProbe` skips probe attempts until `initialDelaySeconds` (core/v1) has passed.
 #[test]
-fn no_probe_counts_before_the_initial_delay() {
+fn no_probe_result_counts_before_the_initial_delay() {
     let mut bench = Harness::new(V1_32, |app| {
         app.readiness = probe_spec(1, 1, 1);
         if let Some(probe) = &mut app.readiness {
@@ -160,15 +160,15 @@ fn a_pod_that_exits_abruptly_is_not_ready_after_0_6_s_on_average() {
 }
 
 #[test]
-fn initial_pods_schedule_no_events_but_are_still_probed() {
+fn initial_pods_schedule_no_simulation_events_but_are_still_probed() {
     let mut bench = Harness::without_kubelet(V1_32, |app| app.readiness = probe_spec(5, 1, 3));
-    bench.apply_write(Change::RegisterNode { node: NODE, version: V1_32 });
-    bench.apply_write(Change::NodeStatus { node: NODE, ready: NodeReady::True });
+    bench.apply_write(Change::RegisterNode { node: TEST_NODE_ID, version: V1_32 });
+    bench.apply_write(Change::NodeStatus { node: TEST_NODE_ID, ready: NodeReady::True });
     let pod = bench.bind_new_pod();
     bench.apply_write(Change::PodStatus { pod, phase: Phase::Running, ready: true });
-    bench.with_kubelets(|kubelets, ctx| kubelets.begin(NODE, &[pod], ctx));
+    bench.with_kubelets(|kubelets, ctx| kubelets.begin(TEST_NODE_ID, &[pod], ctx));
     bench.set_serving(pod, Serving::Open);
-    assert!(bench.fake.out.queue.is_empty() && bench.fake.pulses.is_beating(NODE));
+    assert!(bench.fake.effects.queue.is_empty() && bench.fake.node_heartbeats.is_beating(TEST_NODE_ID));
     bench.run_for(Span::secs(100));
     bench.set_serving(pod, Serving::Refusing);
     bench.run_for(Span::secs(15));

@@ -1,6 +1,6 @@
 //! Tests of container restarts, kubelet restarts and image pulls.
 
-use super::harness::{Harness, NODE, probe_spec};
+use super::harness::{Harness, TEST_NODE_ID, probe_spec};
 use super::{V1_20, V1_32, count_notices};
 use crate::base::{Span, Version};
 use crate::world::components::kubelet::KubeletNotice;
@@ -99,7 +99,7 @@ fn a_kubelet_restart_marks_probed_pods_not_ready_only_before_1_35() {
             }
         });
         let pod = bench.start_ready_pod();
-        bench.with_kubelets(|kubelets, ctx| kubelets.restart(NODE, ctx));
+        bench.with_kubelets(|kubelets, ctx| kubelets.restart(TEST_NODE_ID, ctx));
         bench.run_for(Span::secs(60));
         assert!(bench.pod_object(pod).ready);
         assert_eq!(
@@ -122,7 +122,7 @@ fn a_kubelet_restart_during_pod_termination_starts_the_termination_again() {
     bench.delete_pod(pod);
     bench.run_for(Span::secs(20));
     let restarted = bench.now_secs();
-    bench.with_kubelets(|kubelets, ctx| kubelets.restart(NODE, ctx));
+    bench.with_kubelets(|kubelets, ctx| kubelets.restart(TEST_NODE_ID, ctx));
     bench.run_for(Span::secs(90));
     let killed = bench.first_emitted_at_secs(Fact::PodKilled { pod }, restarted) - restarted;
     assert!((32.04..32.17).contains(&killed), "kubelet 2 s, then hook and grace again: {killed}");
@@ -135,11 +135,11 @@ fn a_pod_starts_despite_a_kubelet_restart_at_any_point_of_its_startup() {
         let mut bench = Harness::new(V1_32, |app| app.image_pull = fixed_ms(8_000));
         let pod = bench.bind_new_pod();
         bench.run_for(Span::millis(at));
-        bench.with_kubelets(|kubelets, ctx| kubelets.restart(NODE, ctx));
+        bench.with_kubelets(|kubelets, ctx| kubelets.restart(TEST_NODE_ID, ctx));
         bench.run_for(Span::secs(60));
         assert!(bench.pod_object(pod).ready, "restarted after {at} ms");
         assert_eq!(count_notices(&bench, |notice| *notice == KubeletNotice::SandboxReady(pod)), 1);
         assert_eq!(count_notices(&bench, |notice| *notice == KubeletNotice::ContainerStarted(pod)), 1);
-        assert!(bench.fake.out.queue.is_empty());
+        assert!(bench.fake.effects.queue.is_empty());
     }
 }

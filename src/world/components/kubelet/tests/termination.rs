@@ -1,6 +1,6 @@
 //! Tests of pod termination: preStop hook, SIGTERM, SIGKILL and removal of the Pod object.
 
-use super::harness::{Harness, NODE, probe_spec};
+use super::harness::{Harness, TEST_NODE_ID, probe_spec};
 use super::{V1_20, V1_32, count_notices};
 use crate::base::{Span, Version};
 use crate::world::components::kubelet::KubeletNotice;
@@ -123,7 +123,7 @@ fn one_pod_in_eight_waits_for_sandbox_garbage_collection_before_1_20_3() {
 #[test]
 fn a_garbage_collected_sandbox_lets_the_next_status_sync_remove_the_pod() {
     let mut bench = Harness::new(V1_20, |app| app.pre_stop = Span::ZERO);
-    bench.with_kubelets(|kubelets, ctx| kubelets.restart(NODE, ctx));
+    bench.with_kubelets(|kubelets, ctx| kubelets.restart(TEST_NODE_ID, ctx));
     let begun = bench.now_secs() + 2.0;
     let mut waited = 0;
     for n in 0..60_u64 {
@@ -151,7 +151,7 @@ fn a_pod_deleted_before_it_runs_is_removed_immediately() {
     assert!(bench.pod_object(pod).gone);
     bench.run_for(Span::secs(60));
     assert_eq!(count_notices(&bench, |notice| matches!(notice, KubeletNotice::SandboxReady(_))), 0);
-    assert!(bench.fake.out.queue.is_empty());
+    assert!(bench.fake.effects.queue.is_empty());
 }
 
 #[test]
@@ -163,7 +163,7 @@ fn a_pod_deleted_before_the_kubelet_sees_it_is_removed_immediately() {
     bench.run_for(Span::secs(10));
     bench.relist();
     assert!(bench.pod_object(pod).gone);
-    assert!(bench.kubelets.nodes[NODE].pods.is_empty());
+    assert!(bench.kubelets.nodes[TEST_NODE_ID].pods.is_empty());
 }
 
 /// A forced deletion removes the Pod object first, and the container is killed afterwards (Kubernetes docs, "Forced Pod
@@ -177,7 +177,7 @@ fn a_force_deleted_pod_is_killed_within_two_seconds_and_forgotten() {
     bench.run_for(Span::secs(30));
     assert!((bench.first_emitted_at_secs(Fact::PodKilled { pod }, at) - at - 2.01).abs() < 1e-6);
     assert_eq!(count_notices(&bench, |notice| *notice == KubeletNotice::SandboxRemoved(pod)), 1);
-    assert!(bench.kubelets.nodes[NODE].pods.is_empty());
+    assert!(bench.kubelets.nodes[TEST_NODE_ID].pods.is_empty());
     assert!(!bench.writes.iter().any(|(_, change)| *change == Change::RemovePod { pod }));
 }
 

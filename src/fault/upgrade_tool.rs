@@ -1,0 +1,65 @@
+//! Faults of the upgrade tool and its cluster validation.
+
+use super::entry::{FaultEntry, FaultSet, Lasting, Strike};
+use super::target::{Aim, Victim};
+use crate::base::Span;
+use crate::config::{Entry, Values};
+use crate::world::messages::disturbance::Disturbance;
+
+/// The fault in which the upgrade tool crashes mid-upgrade and is restarted.
+pub(super) static ORCHESTRATOR_CRASH: FaultEntry = FaultEntry {
+    entry: &Entry {
+        name: "orchestrator-crash",
+        about: "The upgrade tool crashes in the middle of the upgrade and is restarted.",
+        details: "When the upgrade tool crashes, the operations that it already requested continue: launched instances \
+             boot and evicted pods terminate. Nothing else changes until the tool restarts. The restarted tool knows \
+             only the cluster's current state and runs its plan from the beginning. It skips nodes that are at the \
+             target version, adopts surge and detached instances, and finishes nodes that were upgraded but are \
+             still cordoned.",
+        settings: &[],
+        sources: &[
+            "kops pkg/instancegroups/instancegroups.go: detached instances are also replaced",
+            "cluster-api, karpenter, machine-config-operator: controllers reconcile from the API",
+            "kubernetes cmd/kubeadm/app/phases/upgrade/staticpods.go: unchanged manifests are skipped",
+        ],
+    },
+    set: FaultSet::Independent,
+    aim: Aim::Plan,
+    lasting: Some(Lasting {
+        default: Span::mins(5),
+        source: "rollproof's estimate of how long a crashed upgrade tool stays down: the time for an operator to \
+                 notice, or for a controller pod to be rescheduled",
+    }),
+    strike: orchestrator_crash_fault,
+};
+
+fn orchestrator_crash_fault(_: &Values, victim: Victim) -> Option<Strike> {
+    let Victim::Plan = victim else { return None };
+    Some(Strike { disturbance: Disturbance::StopPlan, repair: Some(Disturbance::StartPlan) })
+}
+
+/// The fault in which cluster validation passes although the cluster is unhealthy.
+pub(super) static FALSE_HEALTH_REPORT: FaultEntry = FaultEntry {
+    entry: &Entry {
+        name: "false-health",
+        about: "The upgrade tool's cluster validation passes even though the cluster is unhealthy.",
+        details: "A falsely passing cluster validation affects upgrade tools that validate the cluster as kOps does: \
+             instances that have not joined count as joined, and unready pods count as ready. Nodes, clients and \
+             etcd are not affected directly. When the fault ends, validation reports the real state again.",
+        settings: &[],
+        sources: &["kops issues 4665, 5227, 8070, 9983"],
+    },
+    set: FaultSet::Correlated,
+    aim: Aim::Api,
+    lasting: Some(Lasting {
+        default: Span::secs(8),
+        source: "kops issue 9983: a node passed validation and failed it 10 s later",
+    }),
+    strike: false_health_report_fault,
+};
+
+fn false_health_report_fault(_values: &Values, victim: Victim) -> Option<Strike> {
+    let Victim::Api = victim else { return None };
+    let [disturbance, mended] = [true, false].map(|false_health| Disturbance::Flatter { false_health });
+    Some(Strike { disturbance, repair: Some(mended) })
+}

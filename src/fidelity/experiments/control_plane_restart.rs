@@ -1,0 +1,240 @@
+//! Experiment: restarts the components of each control-plane node in turn, while a client writes to the API through the
+//! load balancer.
+
+use serde::Deserialize;
+
+use super::super::line::{Line, Problem};
+use super::super::params::Params;
+use super::super::requests::{self, CLIENT_LEAD_TIME, ClientStats};
+use super::super::row::{Aspect, Rows, least, most};
+use super::{EXPERIMENT_ACTION_TIME, Experiment, Plan, cluster, result_field};
+use crate::base::{Span, Time};
+use crate::observe::trace::Trace;
+use crate::sim::Finished;
+use crate::world::ids::MasterId;
+use crate::world::messages::fact::Fact;
+
+/// The `masters` experiment, which restarts control-plane nodes one at a time.
+pub static EXPERIMENT: Experiment = Experiment {
+    name: "masters",
+    about: "Restart the components of each control-plane node, one node at a time.",
+    details: "In the experiment that restarts control-plane nodes, each failed API write is attributed to the \
+         control-plane node that was being restarted when the write was sent. `waitexit` is how long the script \
+         waits for processes to exit before it kills them. With `staged`, the script stops etcd only after that \
+         wait. The measurement script sleeps 50 ms between writes; its additional overhead is calibrated from the \
+         number of writes sent.",
+    build_plan: scenario_for_measurement,
+    compared_result_keys: &["load", "api_sent", "api_failed", "api_slow", "api_bad", "etcd_leader_at_start", "exits"],
+    measured_metrics,
+    simulated_metrics,
+    fitted: &[("API writes sent", "`probe.writes.overhead`, the measurement script's overhead per write")],
+    fitted_on_1_36: &[],
+};
+
+/// Number of control-plane nodes in the measured cluster.
+const CONTROL_PLANE_NODES: u32 = 3;
+/// A failed write sent up to this many seconds before a node's restart is attributed to that restart.
+const PRE_RESTART_FAILURE_WINDOW_SECS: f64 = 1.0;
+/// Latency in seconds above which a write counts as slow.
+const SLOW_WRITE_SECS: f64 = 0.5;
+
+fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
+    let (clients, sending) = cluster::client_overrides_and_load(params, measurement);
+    let mut overrides = cluster::workload_overrides(params);
+    overrides.extend(clients);
+    let (down, pause) = (params.duration("down", Span::secs(10)), params.duration("interval", Span::secs(12)));
+    let signal = params.choice("sig", &["term", "kill"]);
+    let (exit, staged) = (params.duration("waitexit", Span::ZERO), params.flag("staged", false));
+    let step = if measurement.result.contains_key("exits") { Span::ZERO } else { down + pause };
+    // With the `staged` parameter, etcd is stopped last, so the measurement script waits for processes to exit twice
+    // per node.
+    let end = (down.max(exit * (1 + u64::from(staged))) + pause) * u64::from(CONTROL_PLANE_NODES);
+    let (from, until) = (
+        cluster::time_until_experiment_action().saturating_sub(CLIENT_LEAD_TIME),
+        cluster::time_until_experiment_action() + end,
+    );
+    overrides.extend([
+        format!("strategy.master_down=\"{}ms\"", cluster::whole_millis(down)),
+        format!("strategy.master_pause=\"{}ms\"", cluster::whole_millis(pause)),
+        format!("strategy.signal=\"{signal}\""),
+        format!("strategy.master_exit=\"{}ms\"", cluster::whole_millis(exit)),
+        format!("strategy.etcd_last={staged}"),
+        format!(
+            "probe=[{{name=\"writes\",kind=\"api-write\",target=\"load-balancer\",interval=\"50ms\",\
+             overhead=\"1600us\",timeout=\"5s\",from=\"{}ms\",until=\"{}ms\"}}]",
+            cluster::whole_millis(from),
+            cluster::whole_millis(until)
+        ),
+        cluster::time_limit_override((end + Span::secs(10)).max(cluster::client_stop_time(&sending))),
+        "limits.tail=\"10m\"".to_owned(),
+    ]);
+    Plan { name: "masters", text: include_str!("../../../scenarios/measured/masters.toml"), overrides, step }
+}
+
+/// A failed API write: when it was sent and how long it took to fail, both in seconds.
+type FailedWrite = (f64, f64);
+
+/// The measured timing of one control-plane node's restart.
+#[derive(Clone, Debug, Deserialize)]
+struct RestartTiming {
+    /// When the restart began, in seconds after the experiment started.
+    at: f64,
+    /// Seconds from the start of the restart until each process exited, by name. Killed processes are absent.
+    exited: std::collections::BTreeMap<String, f64>,
+    /// Seconds from the start of the restart until the first process was started again.
+    down: f64,
+}
+
+impl RestartTiming {
+    /// Returns the seconds until the node's API server exited, or `down` if it had to be killed.
+    fn api_server_exit_secs(&self) -> f64 {
+        self.exited.get("api").copied().unwrap_or(self.down)
+    }
+}
+
+fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
+    let mut rows = Rows::default();
+    if let Some(load) = result_field::<ClientStats>(measurement, "load")? {
+        requests::append_measured_metrics(&load, &mut rows);
+    }
+    for (key, name) in
+        [("api_sent", WRITES_SENT_METRIC), ("api_failed", WRITES_FAILED_METRIC), ("api_slow", WRITES_SLOW_METRIC)]
+    {
+        if let Some(count) = result_field(measurement, key)? {
+            rows.count(Aspect::Writes, name, count);
+        }
+    }
+    if let Some(failed) = result_field::<Vec<(f64, f64, serde_json::Value)>>(measurement, "api_bad")? {
+        let failed: Vec<FailedWrite> = failed.into_iter().map(|(sent, took, _)| (sent, took)).collect();
+        let exits = result_field::<Vec<RestartTiming>>(measurement, "exits")?;
+        let begins = exits.as_ref().map(|exits| exits.iter().map(|restart| restart.at).collect());
+        append_failed_write_metrics(
+            &failed,
+            &begins.unwrap_or_else(|| evenly_spaced_restart_times(restart_interval_secs(measurement))),
+            &mut rows,
+        );
+        // Compare exit times only for staged shutdowns. When all processes stop together, a third of API servers exit
+        // quickly, a third after 20 s and a third never, so a single value is not meaningful.
+        if measurement.params.contains_key("staged") {
+            for (restart_index, exits) in exits.iter().flatten().enumerate() {
+                rows.seconds(
+                    Aspect::Course,
+                    api_server_exit_metric_name(restart_index),
+                    Some(exits.api_server_exit_secs()),
+                );
+            }
+        }
+    }
+    if let Some(leaders) = result_field::<Vec<String>>(measurement, "etcd_leader_at_start")? {
+        let own =
+            leaders.iter().enumerate().filter(|(restart_index, leader)| **leader == format!("m{}", restart_index + 1));
+        rows.count(Aspect::Writes, LEADER_RESTARTS_METRIC, own.count() as u64);
+    }
+    Ok(rows)
+}
+
+const WRITES_SENT_METRIC: &str = "API writes sent";
+const WRITES_FAILED_METRIC: &str = "API writes failed";
+const WRITES_SLOW_METRIC: &str = "API writes slow";
+const LEADER_RESTARTS_METRIC: &str = "turns of the etcd leader";
+
+/// Returns the seconds between the starts of consecutive node restarts. The parameters have already been validated.
+fn restart_interval_secs(measurement: &Line) -> f64 {
+    let seconds =
+        |key: &str, default: f64| measurement.params.get(key).and_then(serde_json::Value::as_f64).unwrap_or(default);
+    seconds("down", 10.0) + seconds("interval", 12.0)
+}
+
+/// Returns the start times of node restarts that are `interval_secs` seconds apart.
+fn evenly_spaced_restart_times(interval_secs: f64) -> Vec<f64> {
+    (0..CONTROL_PLANE_NODES).map(|restart_index| f64::from(restart_index) * interval_secs).collect()
+}
+
+fn api_server_exit_metric_name(restart_index: usize) -> String {
+    format!("m{}: API server exited after", restart_index + 1)
+}
+
+/// Appends metrics on failed writes: for each node's restart, their count and when the first and last failed writes
+/// were sent, and overall the longest time to fail.
+fn append_failed_write_metrics(failed: &[FailedWrite], restart_starts: &[f64], rows: &mut Rows) {
+    for (restart_index, begin) in restart_starts.iter().enumerate() {
+        // Failed writes after the last restart are attributed to that restart.
+        let end =
+            restart_starts.get(restart_index + 1).map_or(f64::INFINITY, |next| next - PRE_RESTART_FAILURE_WINDOW_SECS);
+        let sent = || {
+            let within = failed
+                .iter()
+                .map(|(sent, _)| *sent)
+                .filter(|sent| (begin - PRE_RESTART_FAILURE_WINDOW_SECS..end).contains(sent));
+            within.map(|sent| sent - begin)
+        };
+        let of = format!("m{}: ", restart_index + 1);
+        rows.count(Aspect::Writes, format!("{of}failed writes"), sent().count() as u64);
+        rows.seconds(Aspect::Writes, format!("{of}first failed write"), least(sent()));
+        rows.seconds(Aspect::Writes, format!("{of}last failed write"), most(sent()));
+    }
+    rows.seconds(Aspect::Writes, "failed after", most(failed.iter().map(|(_, took)| *took)));
+}
+
+fn simulated_metrics(finished: &Finished, plan: &Plan) -> Rows {
+    let mut rows = Rows::default();
+    let Some(trace) = &finished.trace else { return rows };
+    requests::append_simulated_metrics(&finished.outcome, trace, EXPERIMENT_ACTION_TIME, &mut rows);
+    let (mut sent, mut slow, mut failed) = (0, 0, Vec::<FailedWrite>::new());
+    for record in &trace.records {
+        if let Fact::Probed { sent: at, result, took, .. } = record.fact {
+            let took = took.as_secs_f64();
+            sent += 1;
+            match result {
+                Ok(()) => slow += u64::from(took > SLOW_WRITE_SECS),
+                Err(_) => failed.push((at.secs_f64() - EXPERIMENT_ACTION_TIME.secs_f64(), took)),
+            }
+        }
+    }
+    rows.count(Aspect::Writes, WRITES_SENT_METRIC, sent);
+    rows.count(Aspect::Writes, WRITES_FAILED_METRIC, failed.len() as u64);
+    rows.count(Aspect::Writes, WRITES_SLOW_METRIC, slow);
+    let begins = match plan.step.is_zero() {
+        true => restart_start_times(finished),
+        false => evenly_spaced_restart_times(plan.step.as_secs_f64()),
+    };
+    append_failed_write_metrics(&failed, &begins, &mut rows);
+    for (restart_index, begin) in begins.iter().enumerate() {
+        rows.seconds(
+            Aspect::Course,
+            api_server_exit_metric_name(restart_index),
+            api_server_exit_delay(trace, MasterId(restart_index as u32), *begin),
+        );
+    }
+    let own = begins.iter().enumerate().filter(|(restart_index, begin)| {
+        etcd_leader_at(trace, EXPERIMENT_ACTION_TIME + Span::nanos((**begin * 1e9) as u64))
+            == Some(MasterId(*restart_index as u32))
+    });
+    rows.count(Aspect::Writes, LEADER_RESTARTS_METRIC, own.count() as u64);
+    rows
+}
+
+/// Returns when each control-plane node's restart began, in seconds after the first action of the experiment.
+fn restart_start_times(finished: &Finished) -> Vec<f64> {
+    let steps = finished.outcome.upgrade.steps.iter().filter(|step| step.phase == "transition");
+    steps.map(|step| step.start_s - EXPERIMENT_ACTION_TIME.secs_f64()).collect()
+}
+
+/// Returns the seconds from `start_secs` until the API server of this control-plane node stopped.
+fn api_server_exit_delay(trace: &Trace, control_plane_node: MasterId, start_secs: f64) -> Option<f64> {
+    let after = |at: Time| at.secs_f64() - EXPERIMENT_ACTION_TIME.secs_f64() - start_secs;
+    let stopped = trace.records.iter().find(|record| match record.fact {
+        Fact::ServerStopped { master: stopped } => stopped == control_plane_node && after(record.at) >= 0.0,
+        _ => false,
+    })?;
+    Some(after(stopped.at))
+}
+
+/// Returns the etcd member that was the leader just before `at`.
+fn etcd_leader_at(trace: &Trace, at: Time) -> Option<MasterId> {
+    let wins = trace.records.iter().take_while(|record| record.at < at).filter_map(|record| match record.fact {
+        Fact::MemberLeads { member, .. } => Some(member),
+        _ => None,
+    });
+    wins.last()
+}

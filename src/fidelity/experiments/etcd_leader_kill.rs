@@ -1,0 +1,109 @@
+//! Experiment: the etcd leader receives SIGKILL or SIGTERM while clients write to each surviving member.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+
+use super::super::line::{Line, Problem};
+use super::super::params::Params;
+use super::super::row::{Aspect, Rows, least, most};
+use super::{EXPERIMENT_ACTION_TIME, Experiment, Plan, cluster, result_field};
+use crate::sim::Finished;
+use crate::sim::outcome::ProbeFigures;
+use crate::world::messages::fact::Fact;
+
+/// The `etcdkill` experiment, which stops the etcd leader.
+pub static EXPERIMENT: Experiment = Experiment {
+    name: "etcdkill",
+    about: "Kill or stop the etcd leader while writing to the other members.",
+    details: "In the etcdkill experiment, the two surviving etcd members report nearly the same figures, so each \
+         repetition yields one value per row: the longer gap between successful puts, the mean number of failed and \
+         slow puts, and the first and last failed put on either member. No API servers run in the simulation, \
+         because their open watches would delay the leader's graceful shutdown by 7 s, and the measured leadership \
+         transfers were immediate. The measurement script sleeps 20 ms between puts; its additional overhead is \
+         calibrated from the number of failed puts.",
+    build_plan: scenario_for_measurement,
+    compared_result_keys: &["members"],
+    measured_metrics,
+    simulated_metrics,
+    fitted: &[("puts failed", "`probe.puts.overhead`, the measurement script's overhead per put")],
+    fitted_on_1_36: &[],
+};
+
+/// Number of control-plane nodes in the measured cluster.
+const CONTROL_PLANE_NODES: u32 = 3;
+
+fn scenario_for_measurement(params: &Params<'_>, _: &Line) -> Plan {
+    let signal = params.choice("sig", &["kill", "term"]);
+    let at = cluster::whole_millis(cluster::time_until_experiment_action());
+    let mut faults = vec![format!(
+        "{{kind=\"etcd-member-stop\",target=\"etcd-leader\",at=\"{at}ms\",signal=\"{signal}\",lasting=\"never\"}}"
+    )];
+    for master in 1..=CONTROL_PLANE_NODES {
+        faults.push(format!("{{kind=\"api-server-crash\",target=\"master-{master}\",at=\"1s\",lasting=\"never\"}}"));
+    }
+    let puts = "probe=[{name=\"puts\",kind=\"etcd-put\",target=\"each-member\",interval=\"20ms\",\
+                overhead={uniform=[\"1ms\",\"2ms\"]},from=\"57s\",until=\"66s\"}]";
+    let overrides = vec![format!("fault=[{}]", faults.join(",")), puts.to_owned()];
+    let text = include_str!("../../../scenarios/measured/etcdkill.toml");
+    Plan { name: "etcdkill", text, overrides, ..Plan::default() }
+}
+
+/// The write statistics of the client of one surviving etcd member.
+#[derive(Clone, Copy, Debug, Default, Deserialize)]
+#[serde(default)]
+struct MemberWriteStats {
+    longest_ok_gap: Option<(f64, f64)>,
+    failed: u64,
+    failed_sent: Option<(f64, f64)>,
+    fail_after: Option<f64>,
+    slow: u64,
+}
+
+impl From<&ProbeFigures> for MemberWriteStats {
+    fn from(figures: &ProbeFigures) -> MemberWriteStats {
+        let from_act = |at: f64| at - EXPERIMENT_ACTION_TIME.secs_f64();
+        MemberWriteStats {
+            longest_ok_gap: figures.longest_ok_gap_s.map(|[length, start]| (length, from_act(start))),
+            failed: figures.failed,
+            failed_sent: figures.failed_sent_s.map(|[first, last]| (from_act(first), from_act(last))),
+            fail_after: Some(figures.fail_after_s),
+            slow: figures.slow,
+        }
+    }
+}
+
+fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
+    let members = result_field::<BTreeMap<String, MemberWriteStats>>(measurement, "members")?;
+    Ok(members.map(|members| etcd_member_write_metrics(&members.into_values().collect::<Vec<_>>())).unwrap_or_default())
+}
+
+fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
+    let Some(trace) = &finished.trace else { return Rows::default() };
+    let stopped = trace.records.iter().find_map(|record| match record.fact {
+        Fact::MemberStopped { member } if record.at >= EXPERIMENT_ACTION_TIME => {
+            Some(format!("master-{}", member.0 + 1))
+        }
+        _ => None,
+    });
+    let probed = finished.outcome.probes.values().flatten();
+    let survivors = probed.filter(|(label, _)| Some(*label) != stopped.as_ref());
+    etcd_member_write_metrics(&survivors.map(|(_, figures)| MemberWriteStats::from(figures)).collect::<Vec<_>>())
+}
+
+fn etcd_member_write_metrics(members: &[MemberWriteStats]) -> Rows {
+    let mut rows = Rows::default();
+    let mean = |of: fn(&MemberWriteStats) -> u64| {
+        let sum: u64 = members.iter().map(of).sum();
+        (!members.is_empty()).then(|| sum as f64 / members.len() as f64)
+    };
+    let sent = || members.iter().filter_map(|member| member.failed_sent);
+    let failing = members.iter().filter(|member| member.failed > 0);
+    rows.seconds(Aspect::Writes, "longest gap", most(members.iter().filter_map(|m| m.longest_ok_gap).map(|gap| gap.0)));
+    rows.mean_count(Aspect::Writes, "puts failed", mean(|member| member.failed));
+    rows.seconds(Aspect::Writes, "first failed put", least(sent().map(|(first, _)| first)));
+    rows.seconds(Aspect::Writes, "last failed put", most(sent().map(|(_, last)| last)));
+    rows.seconds(Aspect::Writes, "failed after", most(failing.filter_map(|member| member.fail_after)));
+    rows.mean_count(Aspect::Writes, "puts slow", mean(|member| member.slow));
+    rows
+}

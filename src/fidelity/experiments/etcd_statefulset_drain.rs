@@ -1,0 +1,106 @@
+//! Experiment: two nodes of a three-member etcd StatefulSet are drained at once.
+
+use super::super::line::{Line, Problem};
+use super::super::params::Params;
+use super::super::row::{Aspect, Rows, least, most};
+use super::drain::{self, DrainStats};
+use super::{Experiment, Plan, cluster, result_field};
+use crate::base::Span;
+use crate::sim::Finished;
+use crate::world::messages::fact::Fact;
+
+/// The `etcdset` experiment, which drains the nodes of two members of a replicated application.
+pub static EXPERIMENT: Experiment = Experiment {
+    name: "etcdset",
+    about: "Drain two nodes of a three-member etcd StatefulSet at once, with and without a PodDisruptionBudget.",
+    details: "In the etcdset experiment, an outage is a period of at least 1 s without a successful write. Shorter \
+              gaps are within the measuring client's own timeout. The seed chooses the leader.",
+    build_plan: scenario_for_measurement,
+    compared_result_keys: &["gap_secs", "failed", "steps"],
+    measured_metrics,
+    simulated_metrics,
+    fitted: &[],
+    fitted_on_1_36: &[],
+};
+
+/// The shortest gap between successful writes that counts as an outage, in seconds: the client's timeout.
+const OUTAGE_MIN_SECS: f64 = 1.0;
+
+/// Measurement parameters that only record how the experiment was set up. The simulated scenario has the same fixed
+/// values.
+const FIXED_EXPERIMENT_SETUP_PARAMS: [&str; 21] = [
+    "replicas",
+    "heartbeat_ms",
+    "election_ms",
+    "prevote",
+    "pod_management",
+    "probe",
+    "placed",
+    "drained",
+    "drain",
+    "keepalive",
+    "kubelet",
+    "kube_proxy",
+    "containerd",
+    "min_sync_period_secs",
+    "workers",
+    "client_node",
+    "grace_secs",
+    "prestop",
+    "timeout_secs",
+    "evict_retry_secs",
+    "ctflush",
+];
+
+fn scenario_for_measurement(params: &Params<'_>, _: &Line) -> Plan {
+    FIXED_EXPERIMENT_SETUP_PARAMS.iter().for_each(|key| _ = params.has(key));
+    let overrides = vec![
+        format!(
+            "app.etcd.start_up=\"{}ms\"",
+            cluster::whole_millis(params.duration("start_sleep_secs", Span::secs(5)))
+        ),
+        format!("app.etcd.traffic.load.rps={}", params.count("rps", 10, 1, 10_000)),
+        format!("app.etcd.pdb={}", cluster::pdb_toml(params).unwrap_or_else(|| "\"none\"".to_owned())),
+    ];
+    Plan {
+        name: "etcdset",
+        text: include_str!("../../../scenarios/measured/etcdset.toml"),
+        overrides,
+        ..Plan::default()
+    }
+}
+
+fn measured_metrics(line: &Line) -> Result<Rows, Problem> {
+    let mut rows = Rows::default();
+    if let (Some(gap), Some(failed)) = (result_field(line, "gap_secs")?, result_field(line, "failed")?) {
+        append_write_metrics(gap, failed, &mut rows);
+    }
+    if let Some(drains) = result_field::<Vec<DrainStats>>(line, "steps")? {
+        append_drain_metrics(&drains, drains.iter().filter_map(|drain| drain.retries429).sum(), &mut rows);
+    }
+    Ok(rows)
+}
+
+fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
+    let mut rows = Rows::default();
+    let Some(trace) = &finished.trace else { return rows };
+    append_write_metrics(finished.outcome.requests.longest_outage_s, finished.outcome.requests.lost, &mut rows);
+    let drains: Vec<DrainStats> = drain::simulated_drains(finished, trace).iter().map(|it| it.stats).collect();
+    // The drains overlap, so per-drain counts would include the other drain's refused evictions. Count them once for
+    // the whole run.
+    let refused = trace.records.iter().filter(|record| matches!(record.fact, Fact::EvictionRefused { .. })).count();
+    append_drain_metrics(&drains, refused as u64, &mut rows);
+    rows
+}
+
+fn append_write_metrics(longest_gap_secs: f64, failed: u64, rows: &mut Rows) {
+    rows.seconds(Aspect::Writes, "outage", Some(longest_gap_secs).filter(|gap| *gap >= OUTAGE_MIN_SECS));
+    rows.count(Aspect::Writes, "writes failed", failed);
+}
+
+fn append_drain_metrics(drains: &[DrainStats], refused: u64, rows: &mut Rows) {
+    let lengths = || drains.iter().filter_map(|drain| drain.secs);
+    rows.seconds(Aspect::Course, "shorter drain", least(lengths()));
+    rows.seconds(Aspect::Course, "longer drain", most(lengths()));
+    rows.count(Aspect::Course, "refused evictions", refused);
+}

@@ -1,0 +1,97 @@
+//! Experiment: a worker node's network link goes down while its pods keep running.
+
+use super::super::line::{Line, Problem};
+use super::super::params::Params;
+use super::super::requests::{self, ClientStats};
+use super::super::row::{Aspect, Rows};
+use super::{EXPERIMENT_ACTION_TIME, Experiment, Plan, cluster, result_field};
+use crate::base::{Span, Time};
+use crate::observe::trace::Trace;
+use crate::sim::Finished;
+use crate::world::messages::fact::Fact;
+use crate::world::store::{Endpoint, NodeReady};
+
+/// The `nodekill` experiment, which disconnects a worker node.
+pub static EXPERIMENT: Experiment = Experiment {
+    name: "nodekill",
+    about: "Disconnect a worker node from the network while its pods keep running.",
+    details: "In the nodekill experiment, the disconnected node's pods are removed from EndpointSlices when its Ready \
+         condition becomes Unknown.",
+    build_plan: scenario_for_measurement,
+    compared_result_keys: &["load", "notready", "endpoints", "endpoints_first_change", "first_eviction"],
+    measured_metrics,
+    simulated_metrics,
+    fitted: &[],
+    fitted_on_1_36: &[],
+};
+
+/// Minimum simulated time after the link fails. It exceeds the node monitor grace period.
+const MIN_OBSERVATION_TIME: Span = Span::secs(75);
+/// Metric names for the first two endpoint changes.
+const ENDPOINT_CHANGE_METRICS: [&str; 2] = ["first endpoint change", "second endpoint change"];
+
+fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
+    let (clients, sending) = cluster::client_overrides_and_load(params, measurement);
+    let mut overrides = cluster::workload_overrides(params);
+    overrides.extend(clients);
+    overrides.push(cluster::time_limit_override(cluster::client_stop_time(&sending).max(MIN_OBSERVATION_TIME)));
+    let text = include_str!("../../../scenarios/measured/nodekill.toml");
+    Plan { name: "nodekill", text, overrides, ..Plan::default() }
+}
+
+fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
+    let mut rows = Rows::default();
+    if let Some(load) = result_field::<ClientStats>(measurement, "load")? {
+        requests::append_measured_metrics(&load, &mut rows);
+    }
+    if measurement.result.contains_key("notready") {
+        rows.seconds(Aspect::Course, "node not ready", result_field(measurement, "notready")?);
+    }
+    // Prefer the measurement's full list of endpoint changes to its field for only the first change.
+    let changes: Option<Vec<(f64, serde_json::Value)>> = result_field(measurement, "endpoints")?;
+    match changes {
+        Some(changes) => {
+            for (place, name) in ENDPOINT_CHANGE_METRICS.into_iter().enumerate() {
+                rows.seconds(Aspect::Pods, name, changes.get(place).map(|(at, _)| *at));
+            }
+        }
+        None if measurement.result.contains_key("endpoints_first_change") => {
+            rows.seconds(
+                Aspect::Pods,
+                ENDPOINT_CHANGE_METRICS[0],
+                result_field(measurement, "endpoints_first_change")?,
+            );
+        }
+        None => {}
+    }
+    if measurement.result.contains_key("first_eviction") {
+        rows.seconds(Aspect::Pods, "first eviction", result_field(measurement, "first_eviction")?);
+    }
+    Ok(rows)
+}
+
+fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
+    let mut rows = Rows::default();
+    let Some(trace) = &finished.trace else { return rows };
+    requests::append_simulated_metrics(&finished.outcome, trace, EXPERIMENT_ACTION_TIME, &mut rows);
+    let unknown = |fact: &Fact| matches!(fact, Fact::NodeReadyIs { ready: NodeReady::Unknown, .. });
+    rows.seconds(Aspect::Course, "node not ready", event_times(trace, unknown).next());
+    let left = |fact: &Fact| matches!(fact, Fact::EndpointSet { endpoint: Endpoint::Absent, .. });
+    let mut changes = event_times(trace, left);
+    for name in ENDPOINT_CHANGE_METRICS {
+        rows.seconds(Aspect::Pods, name, changes.next());
+    }
+    let deleting = |fact: &Fact| matches!(fact, Fact::PodDeleting { .. });
+    rows.seconds(Aspect::Pods, "first eviction", event_times(trace, deleting).next());
+    rows
+}
+
+/// Returns the times of the matching trace events, in seconds after the link failure.
+fn event_times<'t>(trace: &'t Trace, wanted: impl Fn(&Fact) -> bool + 't) -> impl Iterator<Item = f64> + 't {
+    let after = |at: Time| at.since(EXPERIMENT_ACTION_TIME).as_secs_f64();
+    trace
+        .records
+        .iter()
+        .filter(move |record| record.at >= EXPERIMENT_ACTION_TIME && wanted(&record.fact))
+        .map(move |r| after(r.at))
+}

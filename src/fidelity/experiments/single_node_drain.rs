@@ -1,0 +1,91 @@
+//! Experiment: `kubectl drain` of one worker node.
+
+use super::super::line::{Line, Problem};
+use super::super::params::Params;
+use super::super::pods::{self, PodTimes};
+use super::super::requests::{self, ClientStats};
+use super::super::row::Rows;
+use super::drain::{self, DrainStats};
+use super::{EXPERIMENT_ACTION_TIME, Experiment, Plan, cluster, result_field};
+use crate::base::Span;
+use crate::sim::Finished;
+
+/// The `drainone` experiment, which drains one worker node.
+pub static EXPERIMENT: Experiment = Experiment {
+    name: "drainone",
+    about: "Cordon one worker node and evict all of its pods.",
+    details: "In the drainone experiment, a drain ends when its last pod has been removed from the API, which is \
+              polled once per second.",
+    build_plan: scenario_for_measurement,
+    compared_result_keys: &["load", "drain", "pods"],
+    measured_metrics,
+    simulated_metrics,
+    fitted: &[
+        ("first deletion", "strategy.command_time in scenarios/measured"),
+        ("last deletion", "strategy.retry_time in scenarios/measured"),
+    ],
+    fitted_on_1_36: &[],
+};
+
+/// Upper bound on the time that the slowest pods take to terminate.
+const MAX_TERMINATION_TIME: Span = Span::secs(90);
+
+fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
+    let (clients, sending) = cluster::client_overrides_and_load(params, measurement);
+    let mut overrides = cluster::workload_overrides(params);
+    overrides.extend(clients);
+    overrides.extend(cluster::command_time_override(params));
+    // In measurements that name no node, the pods were on the first worker. The simulator may schedule them elsewhere,
+    // so drain the busiest node.
+    let nodes = match params.text("node") {
+        "" | "auto" | "w1" => "busiest".to_owned(),
+        node => match node.strip_prefix('w').filter(|number| number.parse::<u8>().is_ok()) {
+            Some(number) => format!("workers-{number}"),
+            None => {
+                params.reject_text(
+                    "node",
+                    node,
+                    "set the node to drain to \"auto\" or a worker node name such as \"w1\"",
+                );
+                "busiest".to_owned()
+            }
+        },
+    };
+    overrides.push(format!("strategy.nodes=\"{nodes}\""));
+    // The run ends `limits.tail` after the drain. Make that long enough for the client to finish sending.
+    let tail = cluster::whole_millis(cluster::client_stop_time(&sending));
+    overrides.push(format!("limits.tail=\"{tail}ms\""));
+    overrides.push(cluster::time_limit_override(cluster::client_stop_time(&sending) + MAX_TERMINATION_TIME));
+    Plan {
+        name: "drainone",
+        text: include_str!("../../../scenarios/measured/drainone.toml"),
+        overrides,
+        ..Plan::default()
+    }
+}
+
+fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
+    let mut rows = Rows::default();
+    if let Some(load) = result_field::<ClientStats>(measurement, "load")? {
+        requests::append_measured_metrics(&load, &mut rows);
+    }
+    if let Some(drain) = result_field::<DrainStats>(measurement, "drain")? {
+        drain.append_metrics("", &mut rows);
+    }
+    if let Some(times) = result_field::<Vec<PodTimes>>(measurement, "pods")? {
+        let times: Vec<PodTimes> = times.into_iter().map(PodTimes::clear_startup_if_preexisting).collect();
+        pods::append_pod_lifecycle_metrics(&times, 0, &mut rows);
+    }
+    Ok(rows)
+}
+
+fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
+    let mut rows = Rows::default();
+    let Some(trace) = &finished.trace else { return rows };
+    requests::append_simulated_metrics(&finished.outcome, trace, EXPERIMENT_ACTION_TIME, &mut rows);
+    if let Some(drained) = drain::simulated_drains(finished, trace).first() {
+        drained.stats.append_metrics("", &mut rows);
+    }
+    pods::append_pod_lifecycle_metrics(&pods::simulated_pod_times(trace, EXPERIMENT_ACTION_TIME), 0, &mut rows);
+    rows
+}

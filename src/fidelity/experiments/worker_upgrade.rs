@@ -1,0 +1,104 @@
+//! Experiment: each worker node in turn is drained, has its components restarted, and is uncordoned.
+
+use serde::Deserialize;
+
+use super::super::line::{Line, Problem};
+use super::super::params::Params;
+use super::super::pods::{self, PodTimes};
+use super::super::requests::{self, ClientStats};
+use super::super::row::{Aspect, Rows};
+use super::drain::{self, DrainStats};
+use super::{EXPERIMENT_ACTION_TIME, Experiment, Plan, cluster, result_field};
+use crate::base::Span;
+use crate::sim::Finished;
+
+/// The `upgradeworkers` experiment, which drains and restarts worker nodes one at a time.
+pub static EXPERIMENT: Experiment = Experiment {
+    name: "upgradeworkers",
+    about: "Drain, restart and uncordon each worker node, one at a time.",
+    details: "In the upgradeworkers experiment, the name of a metric starts with the worker node that it is about. The \
+         drain metrics mean the same as in the drainone experiment.",
+    build_plan: scenario_for_measurement,
+    compared_result_keys: &["load", "secs", "steps", "pods"],
+    measured_metrics,
+    simulated_metrics,
+    fitted: &[
+        ("scheduled to ready (mid)", "cluster.timings.kubelet_start in scenarios/measured"),
+        ("scheduled to ready (max)", "cluster.timings.kubelet_start in scenarios/measured"),
+    ],
+    fitted_on_1_36: &[
+        ("deleted to unready (mid)", "cluster.timings.sandbox_removal for Kubernetes 1.36.2"),
+        ("deleted to unready (max)", "cluster.timings.sandbox_removal for Kubernetes 1.36.2"),
+    ],
+};
+
+/// Upper bound on the time that the slowest pods take to terminate.
+const MAX_TERMINATION_TIME: Span = Span::secs(90);
+
+/// The measured timing of one worker node's drain and restart.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+struct WorkerTiming {
+    node: String,
+    start: Option<f64>,
+    drain: Option<DrainStats>,
+    ready_after: Option<f64>,
+}
+
+fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
+    let (clients, sending) = cluster::client_overrides_and_load(params, measurement);
+    let mut overrides = cluster::workload_overrides(params);
+    overrides.extend(clients);
+    let down = params.duration("down", Span::secs(5));
+    overrides.push(format!("strategy.worker_down=\"{}ms\"", cluster::whole_millis(down)));
+    let tail = cluster::whole_millis(cluster::client_stop_time(&sending));
+    overrides.push(format!("limits.tail=\"{tail}ms\""));
+    overrides.push(cluster::time_limit_override(cluster::client_stop_time(&sending) + MAX_TERMINATION_TIME * 3));
+    let text = include_str!("../../../scenarios/measured/upgradeworkers.toml");
+    Plan { name: "upgradeworkers", text, overrides, ..Plan::default() }
+}
+
+fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
+    let mut rows = Rows::default();
+    if let Some(load) = result_field::<ClientStats>(measurement, "load")? {
+        requests::append_measured_metrics(&load, &mut rows);
+    }
+    if let Some(seconds) = result_field(measurement, "secs")? {
+        rows.seconds(Aspect::Course, "whole upgrade", Some(seconds));
+    }
+    for step in result_field::<Vec<WorkerTiming>>(measurement, "steps")?.unwrap_or_default() {
+        let of = format!("{}: ", step.node);
+        if let Some(start) = step.start {
+            rows.seconds(Aspect::Course, format!("{of}begins"), Some(start));
+        }
+        step.drain.unwrap_or_default().append_metrics(&of, &mut rows);
+        if let Some(seconds) = step.ready_after {
+            rows.seconds(Aspect::Course, format!("{of}ready after start"), Some(seconds));
+        }
+    }
+    if let Some(times) = result_field::<Vec<PodTimes>>(measurement, "pods")? {
+        let times: Vec<PodTimes> = times.into_iter().map(PodTimes::clear_startup_if_preexisting).collect();
+        pods::append_pod_lifecycle_metrics(&times, 0, &mut rows);
+    }
+    Ok(rows)
+}
+
+fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
+    let mut rows = Rows::default();
+    let Some(trace) = &finished.trace else { return rows };
+    requests::append_simulated_metrics(&finished.outcome, trace, EXPERIMENT_ACTION_TIME, &mut rows);
+    let steps = &finished.outcome.upgrade.steps;
+    let end = steps.iter().map(|step| step.end_s).try_fold(0.0_f64, |last, end| Some(last.max(end?)));
+    rows.seconds(Aspect::Course, "whole upgrade", end.map(|end| end - EXPERIMENT_ACTION_TIME.secs_f64()));
+    for drained in drain::simulated_drains(finished, trace) {
+        let of = format!("{}: ", cluster::measured_node_name(&drained.node_name));
+        rows.seconds(Aspect::Course, format!("{of}begins"), Some(drained.start_secs));
+        drained.stats.append_metrics(&of, &mut rows);
+        // The `joining` phase lasts from the start of the node's last service until the node is seen to be Ready.
+        let joining = steps.iter().find(|step| step.unit == drained.node_name && step.phase == "joining");
+        let lasted = joining.and_then(|step| Some(step.end_s? - step.start_s));
+        rows.seconds(Aspect::Course, format!("{of}ready after start"), lasted);
+    }
+    pods::append_pod_lifecycle_metrics(&pods::simulated_pod_times(trace, EXPERIMENT_ACTION_TIME), 0, &mut rows);
+    rows
+}

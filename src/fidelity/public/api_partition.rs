@@ -1,0 +1,143 @@
+//! Reproduces published incidents in which the API servers lose access to etcd for 40 s, or clients lose access to the
+//! API servers.
+
+use std::collections::BTreeSet;
+
+use super::trace_search::{first_event_secs, first_fault_secs, trace_records};
+use super::{Judged, PublicCase, Sample, Variant};
+use crate::sim::Finished;
+use crate::world::messages::fact::Fact;
+use crate::world::store::{Component, NodeReady};
+
+const SCENARIO_PATH_AND_TOML: (&str, &str) =
+    ("public/api-cut.toml", include_str!("../../../scenarios/public/api-cut.toml"));
+const NETWORK_PARTITION_SECS: f64 = 40.0;
+
+/// An etcd outage with a leader election renew deadline that is longer than the outage.
+pub(super) static ETCD_OUTAGE_LONG_LEASE_CASE: PublicCase = PublicCase {
+    name: "etcd-cut-long-lease",
+    about: "The API servers cannot reach etcd for 40 s, in a cluster with a leader election renew deadline of 107 s \
+            and a node monitor grace period of 40 s or 50 s",
+    expected: "after a 40 s etcd outage, nodes briefly become NotReady with a 40 s node monitor grace period, but not \
+         with 50 s",
+    source: "kubernetes issue 121793, kubernetes PR 126287, openshift/ibm-roks-toolkit PR 1021",
+    assumed: "the simulation assumes that the cluster has six worker nodes",
+    scenario: SCENARIO_PATH_AND_TOML,
+    variants: &[
+        Variant { name: "grace 40 s", overrides: &[] },
+        Variant { name: "grace 50 s", overrides: &["cluster.control_plane.controllers.node_monitor_grace=\"50s\""] },
+    ],
+    seeds: 20,
+    figures: unready_node_and_lease_loss_metrics,
+    judge: judge_node_grace_40s_vs_50s,
+};
+
+/// An etcd outage with the default leader election timings.
+pub(super) static ETCD_OUTAGE_DEFAULT_LEASE_CASE: PublicCase = PublicCase {
+    name: "etcd-cut-default-lease",
+    about: "The API servers cannot reach etcd for 40 s, with default leader election timings (15, 10 and 2 s) and a 40 \
+         s node monitor grace period",
+    expected: "kube-controller-manager exits during a 40 s etcd outage and no node becomes NotReady, because the new \
+         leader gives each node a full grace period",
+    source: "kubernetes pkg/controller/nodelifecycle (a new leader resets the probe times), client-go \
+         tools/leaderelection",
+    variants: &[Variant {
+        name: "default leases",
+        overrides: &[
+            "cluster.control_plane.controllers.lease_duration=\"15s\"",
+            "cluster.control_plane.controllers.renew_deadline=\"10s\"",
+            "cluster.control_plane.controllers.retry_period=\"2s\"",
+        ],
+    }],
+    judge: judge_leader_exits_nodes_ready,
+    ..ETCD_OUTAGE_LONG_LEASE_CASE
+};
+
+/// Only the clients behind the load balancer lose access to the API servers.
+pub(super) static API_CLIENT_PARTITION_CASE: PublicCase = PublicCase {
+    name: "client-cut",
+    about: "Only the kubelets and other clients behind the load balancer lose access to the API servers for 40 s, with \
+         default leader election timings and a 40 s node monitor grace period",
+    expected: "when kubelets cannot reach the API servers for 40 s, kube-controller-manager remains the leader and \
+         briefly marks their nodes NotReady",
+    source: "kubernetes pkg/controller/nodelifecycle/node_lifecycle_controller.go; kubernetes PR 126287",
+    variants: &[Variant {
+        name: "clients",
+        overrides: &[
+            "fault[0].from_etcd=false",
+            "cluster.control_plane.controllers.lease_duration=\"15s\"",
+            "cluster.control_plane.controllers.renew_deadline=\"10s\"",
+            "cluster.control_plane.controllers.retry_period=\"2s\"",
+        ],
+    }],
+    judge: judge_api_client_partition,
+    ..ETCD_OUTAGE_LONG_LEASE_CASE
+};
+
+/// Returns the number of nodes whose Ready condition became Unknown, and the seconds from the partition until a
+/// controller manager lost its Lease (NaN if none did).
+fn unready_node_and_lease_loss_metrics(finished: &Finished) -> Vec<f64> {
+    let lost = trace_records(finished).iter().filter_map(|record| match record.fact {
+        Fact::NodeReadyIs { node, ready: NodeReady::Unknown } => Some(node),
+        _ => None,
+    });
+    let lost: BTreeSet<_> = lost.collect();
+    let from = first_fault_secs(finished);
+    let exit = first_event_secs(finished, from, |fact| {
+        matches!(fact, Fact::LeaseLost { component: Component::ControllerManager, .. })
+    });
+    vec![lost.len() as f64, exit - from]
+}
+
+fn describe_unready_nodes(sample: &Sample) -> String {
+    let (least, most) = sample.range(0);
+    format!(
+        "{}: {least:.0} to {most:.0} nodes become NotReady ({} of {} runs affected)",
+        sample.variant,
+        sample.count_above(0, 0.0),
+        sample.runs.len()
+    )
+}
+
+fn judge_node_grace_40s_vs_50s(samples: &[Sample]) -> Judged {
+    let (short, long) = (&samples[0], &samples[1]);
+    Judged {
+        simulated: format!("{}; {}", describe_unready_nodes(short), describe_unready_nodes(long)),
+        fits: short.count_above(0, 0.0) == short.runs.len() && !short.runs.is_empty() && long.all_within(0, 0.0, 0.0),
+        why: "nodes become NotReady in every run with a 40 s node monitor grace period, and in no run with 50 s"
+            .to_owned(),
+    }
+}
+
+fn judge_leader_exits_nodes_ready(samples: &[Sample]) -> Judged {
+    let sample = &samples[0];
+    let (soonest, latest) = sample.range(1);
+    Judged {
+        simulated: format!(
+            "{}; the kube-controller-manager leader exits after {soonest:.1} to {latest:.1} s",
+            describe_unready_nodes(sample)
+        ),
+        fits: sample.all_within(0, 0.0, 0.0) && sample.all_within(1, 1.0, NETWORK_PARTITION_SECS),
+        why: "in every run, the kube-controller-manager leader exits during the etcd outage and no node becomes \
+             NotReady"
+            .to_owned(),
+    }
+}
+
+fn judge_api_client_partition(samples: &[Sample]) -> Judged {
+    let sample = &samples[0];
+    let stays = sample.sorted_values(1).is_empty();
+    Judged {
+        simulated: format!(
+            "{}; {}",
+            describe_unready_nodes(sample),
+            if stays {
+                "kube-controller-manager remains the leader"
+            } else {
+                "the kube-controller-manager leader exits"
+            }
+        ),
+        fits: sample.count_above(0, 0.0) == sample.runs.len() && !sample.runs.is_empty() && stays,
+        why: "in every run, kube-controller-manager remains the leader and some nodes become NotReady".to_owned(),
+    }
+}

@@ -1,0 +1,125 @@
+//! Reproduces one author's published measurements of node drains on GKE, at one request per second.
+
+use super::trace_search::{belongs_to_workload, first_event_secs, request_loss_events};
+use super::{Judged, PublicCase, Sample, Variant};
+use crate::sim::Finished;
+use crate::world::messages::fact::Fact;
+
+const SCENARIO_PATH_AND_TOML: (&str, &str) =
+    ("public/drain-table.toml", include_str!("../../../scenarios/public/drain-table.toml"));
+const GKE_DRAIN_MEASUREMENTS_SOURCE: &str =
+    "one author's measurements of node drains on GKE, with one request per second and a single run per configuration";
+/// Length of the observation window in seconds: the author sent 33 requests per drain, one per second.
+const OBSERVATION_SECS: f64 = 33.0;
+/// Maximum endpoint propagation delay in seconds: kube-proxy's sync interval, plus the time for an update to reach it.
+const MAX_ENDPOINT_LAG_SECS: f64 = 11.0;
+
+/// Draining the node that runs the only replica.
+pub(super) static DRAIN_ONLY_REPLICA_CASE: PublicCase = PublicCase {
+    name: "drain-one-replica",
+    about: "The node that runs the only replica is drained while a client sends one request per second",
+    expected: "21 consecutive requests fail (at one per second) when the node that runs the only replica is drained",
+    source: GKE_DRAIN_MEASUREMENTS_SOURCE,
+    assumed: "the simulation assumes an image pull time of 8 to 15 s and a readiness probe period of 10 s. These \
+         determine the number of failed requests, so half to twice the reported number is accepted",
+    scenario: SCENARIO_PATH_AND_TOML,
+    variants: &[Variant {
+        name: "one",
+        overrides: &[
+            "app.web.replicas=1",
+            "app.web.pdb=\"none\"",
+            "cluster.version.to=\"1.29.6\"",
+            "strategy={ name = \"kops\", instance_groups = \"workers\" }",
+        ],
+    }],
+    seeds: 20,
+    figures: failures_after_deletion_metrics,
+    judge: judge_drain_of_only_replica,
+};
+
+/// A drain with two replicas and a PodDisruptionBudget, but no preStop hook.
+pub(super) static DRAIN_WITHOUT_PRESTOP_CASE: PublicCase = PublicCase {
+    name: "drain-no-prestop",
+    about: "One of two nodes is drained; the workload has a replica on each, a PodDisruptionBudget with minAvailable: \
+         1 and no preStop hook",
+    expected: "without a preStop hook, some requests fail during a drain (5 of 30), all while the endpoint removal \
+         propagates (6 to 8 s)",
+    assumed: "the simulation assumes that kube-proxy uses GCE's minimum sync period (10 s), and that another \
+              workload's rollout uses up its burst of syncs. The published measurement is a single run whose author \
+              warns against deriving ratios, so the check is only that failures stop once endpoints have propagated. \
+              Its blue-green and rollback measurements are not simulated",
+    variants: &[Variant { name: "no preStop", overrides: &[] }],
+    judge: judge_brief_loss_without_prestop,
+    ..DRAIN_ONLY_REPLICA_CASE
+};
+
+/// A drain with two replicas, a PodDisruptionBudget and a preStop hook.
+pub(super) static DRAIN_WITH_PRESTOP_CASE: PublicCase = PublicCase {
+    name: "drain-prestop",
+    about: "One of two nodes is drained; the pods have a 20 s preStop hook and a 40 s termination grace period",
+    expected: "with a 20 s preStop hook, 0 of 33 requests fail during a drain",
+    assumed: "the simulation makes the same assumptions as for the drain without a preStop hook (drain-no-prestop)",
+    variants: &[Variant { name: "preStop", overrides: &["app.web.pre_stop=\"20s\"", "app.web.grace=\"40s\""] }],
+    judge: judge_no_loss_with_prestop,
+    ..DRAIN_ONLY_REPLICA_CASE
+};
+
+/// Returns the failures within `OBSERVATION_SECS` of the first pod deletion, the seconds from that deletion to the
+/// first and to the last failure, and whether a pod was deleted (0 or 1).
+fn failures_after_deletion_metrics(finished: &Finished) -> Vec<f64> {
+    let Some(trace) = &finished.trace else { return vec![f64::NAN; 4] };
+    let is_web = |pod| belongs_to_workload(trace, pod, "web");
+    let begin = first_event_secs(finished, 0.0, |fact| matches!(fact, Fact::PodDeleting { pod } if is_web(*pod)));
+    let found = request_loss_events(finished, "web")
+        .map(|(since, at, count)| (since.secs_f64() - begin, at.secs_f64() - begin, count));
+    let here: Vec<(f64, f64, u64)> = found.filter(|(since, ..)| (0.0..OBSERVATION_SECS).contains(since)).collect();
+    let lost: u64 = here.iter().map(|(.., count)| count).sum();
+    let soonest = here.iter().map(|(since, ..)| *since).fold(f64::NAN, f64::min);
+    let latest = here.iter().map(|(_, at, _)| *at).fold(f64::NAN, f64::max);
+    vec![lost as f64, soonest, latest, if begin.is_finite() { 1.0 } else { 0.0 }]
+}
+
+fn describe_sample(sample: &Sample) -> String {
+    let (least, most) = sample.range(0);
+    format!(
+        "{:.0} of {OBSERVATION_SECS:.0} requests failed (median; range {least:.0} to {most:.0}), between {:.1} and \
+         {:.1} s after the pod was deleted",
+        sample.median(0),
+        sample.range(1).0,
+        sample.range(2).1
+    )
+}
+
+/// Passes if the median number of failed requests is half to twice the published 21, and each run's failures are
+/// consecutive.
+fn judge_drain_of_only_replica(samples: &[Sample]) -> Judged {
+    let sample = &samples[0];
+    let in_a_row = sample.runs.iter().all(|run| run[2] - run[1] <= run[0] + 1.5);
+    Judged {
+        simulated: describe_sample(sample),
+        fits: (10.5..=42.0).contains(&sample.median(0)) && in_a_row,
+        why: "the median run has 10.5 to 42 failed requests, and the failures in each run are consecutive".to_owned(),
+    }
+}
+
+fn judge_brief_loss_without_prestop(samples: &[Sample]) -> Judged {
+    let sample = &samples[0];
+    let latest = sample.range(2).1;
+    Judged {
+        simulated: describe_sample(sample),
+        fits: sample.total(0) > 0.0 && latest <= MAX_ENDPOINT_LAG_SECS && sample.range(0).1 < OBSERVATION_SECS / 2.0,
+        why: format!(
+            "at least one request fails across all runs, fewer than half fail in any run, and none fails more than \
+             {MAX_ENDPOINT_LAG_SECS:.0} s after the pod is deleted"
+        ),
+    }
+}
+
+fn judge_no_loss_with_prestop(samples: &[Sample]) -> Judged {
+    let sample = &samples[0];
+    Judged {
+        simulated: format!("{:.0} requests failed in {:.0} drains", sample.total(0), sample.total(3)),
+        fits: sample.total(0) == 0.0 && sample.all_within(3, 1.0, 1.0),
+        why: "every run drains a node and no request fails".to_owned(),
+    }
+}

@@ -1,0 +1,71 @@
+//! Reproduces a published incident: kubelets stay connected to an unresponsive control-plane node, in versions without
+//! HTTP/2 pings.
+
+use std::collections::BTreeSet;
+
+use super::trace_search::{first_fault_secs, last_event_secs, trace_records};
+use super::{DEFAULT_VARIANTS, Judged, PublicCase, Sample};
+use crate::sim::Finished;
+use crate::world::messages::fact::Fact;
+use crate::world::store::NodeReady;
+
+/// Number of worker nodes in the scenario.
+const WORKER_COUNT: f64 = 30.0;
+/// Accepted range for the fraction of workers that become NotReady, averaged over all runs.
+const NOT_READY_FRACTION_RANGE: (f64, f64) = (0.2, 0.45);
+/// Accepted range for the minutes until the last worker is Ready again.
+const RECOVERY_MINUTES_RANGE: (f64, f64) = (13.0, 17.0);
+
+/// When one of three API servers hangs, about a third of the workers are NotReady for about 15 minutes.
+pub(super) static HUNG_API_SERVER_CASE: PublicCase = PublicCase {
+    name: "pinned-master",
+    about: "One of three control-plane nodes that clients find through DNS stops responding, and the clients send no \
+         HTTP/2 pings (Kubernetes 1.8)",
+    expected: "when one of three API servers stops responding, about a third of the worker nodes become NotReady and \
+         recover after about 15 minutes",
+    source: "kubernetes-incubator/kube-aws issue 598, kubernetes PR 52176, kubernetes/kops issue 4946",
+    assumed: "",
+    scenario: ("public/pinned-master.toml", include_str!("../../../scenarios/public/pinned-master.toml")),
+    variants: DEFAULT_VARIANTS,
+    seeds: 20,
+    figures: not_ready_worker_metrics,
+    judge: compare_with_published_report,
+};
+
+/// Returns the fraction of workers that became NotReady, and the minutes from the fault until the last worker was Ready
+/// again.
+fn not_ready_worker_metrics(finished: &Finished) -> Vec<f64> {
+    let Some(trace) = &finished.trace else { return vec![f64::NAN, f64::NAN] };
+    let lost = trace_records(finished).iter().filter_map(|record| match record.fact {
+        Fact::NodeReadyIs { node, ready: NodeReady::Unknown } if trace.names.master_of[node].is_none() => Some(node),
+        _ => None,
+    });
+    let lost: BTreeSet<_> = lost.collect();
+    let back = last_event_secs(finished, |fact| matches!(fact, Fact::NodeReadyIs { ready: NodeReady::True, .. }));
+    vec![lost.len() as f64 / WORKER_COUNT, (back - first_fault_secs(finished)) / 60.0]
+}
+
+fn compare_with_published_report(samples: &[Sample]) -> Judged {
+    let sample = &samples[0];
+    let share = sample.total(0) / sample.runs.len() as f64;
+    let ((least, most), (soonest, latest)) = (sample.range(0), sample.range(1));
+    Judged {
+        simulated: format!(
+            "{:.0}% of worker nodes become NotReady (mean; range {:.0} to {:.0}%) and recover after {soonest:.1} to \
+             {latest:.1} min",
+            share * 100.0,
+            least * 100.0,
+            most * 100.0
+        ),
+        fits: (NOT_READY_FRACTION_RANGE.0..=NOT_READY_FRACTION_RANGE.1).contains(&share)
+            && sample.all_within(1, RECOVERY_MINUTES_RANGE.0, RECOVERY_MINUTES_RANGE.1),
+        why: format!(
+            "on average {:.0} to {:.0}% of worker nodes become NotReady, and in every run they recover after {:.0} \
+             to {:.0} min",
+            NOT_READY_FRACTION_RANGE.0 * 100.0,
+            NOT_READY_FRACTION_RANGE.1 * 100.0,
+            RECOVERY_MINUTES_RANGE.0,
+            RECOVERY_MINUTES_RANGE.1
+        ),
+    }
+}

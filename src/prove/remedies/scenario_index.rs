@@ -1,0 +1,112 @@
+//! An index of a scenario, so that diagnosing a workload does not scan all the others.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::base::{IdVec, Span};
+use crate::scenario::assumed::AssumptionTopic;
+use crate::scenario::{Scenario, WorkloadRole};
+use crate::world::ids::AppId;
+use crate::world::spec::{AppSpec, BudgetSpec, Keeper, OnSigterm, ProbeSpec};
+
+/// The start-up time that a fix must tolerate. An estimate of a slow server, such as a JVM with a warm-up.
+const SLOW_START_UP_TIME: Span = Span::secs(60);
+
+/// A scenario with an index of each workload's PodDisruptionBudgets, clients and assumed values.
+pub(crate) struct ScenarioIndex<'p> {
+    pub(crate) plan: &'p Scenario,
+    pdbs: IdVec<AppId, Vec<&'p BudgetSpec>>,
+    workloads_with_clients: BTreeSet<AppId>,
+    /// For each workload whose pod addresses clients cache, the longest time between their DNS lookups.
+    pub(super) address_caches: BTreeMap<AppId, Span>,
+    unknown_start_up: BTreeSet<&'p str>,
+    unknown_sigterm: BTreeSet<&'p str>,
+}
+
+impl<'p> ScenarioIndex<'p> {
+    pub(crate) fn new(plan: &'p Scenario) -> ScenarioIndex<'p> {
+        let mut budgets: IdVec<AppId, Vec<&BudgetSpec>> = plan.spec.apps.iter().map(|_| Vec::new()).collect();
+        for budget in &plan.spec.budgets {
+            budget.apps.iter().for_each(|app| budgets[*app].push(budget));
+        }
+        let served = plan.spec.groups.iter().flat_map(|group| [Some(group.app), group.via]).flatten().collect();
+        let unknown = |topic: AssumptionTopic| {
+            let entries = plan.assumed.iter().filter(|assumed| assumed.topic == topic);
+            entries.flat_map(|assumed| &assumed.applies_to).map(String::as_str).collect()
+        };
+        let (unknown_start_up, unknown_sigterm) =
+            (unknown(AssumptionTopic::StartUp), unknown(AssumptionTopic::Sigterm));
+        let (network, mut address_caches) = (&plan.layout.network, BTreeMap::new());
+        for (group, cache) in network.addressing.keys().filter_map(|id| Some((*id, network.address_cache(*id)?))) {
+            let longest = address_caches.entry(plan.spec.groups[group].app).or_insert(cache.interval);
+            *longest = cache.interval.max(*longest);
+        }
+        ScenarioIndex {
+            plan,
+            pdbs: budgets,
+            workloads_with_clients: served,
+            address_caches,
+            unknown_start_up,
+            unknown_sigterm,
+        }
+    }
+
+    pub(crate) fn app(&self, app: AppId) -> &'p AppSpec {
+        &self.plan.spec.apps[app]
+    }
+
+    /// The PodDisruptionBudgets that select the workload's pods.
+    pub(crate) fn pdbs(&self, app: AppId) -> &[&'p BudgetSpec] {
+        &self.pdbs[app]
+    }
+
+    /// Whether simulated requests reach the workload.
+    pub(crate) fn has_clients(&self, app: AppId) -> bool {
+        self.workloads_with_clients.contains(&app)
+    }
+
+    pub(crate) fn is_start_up_assumed(&self, app: AppId) -> bool {
+        self.unknown_start_up.contains(self.app(app).name.as_str())
+    }
+
+    /// Whether the workload keeps serving after SIGTERM only by assumption. It may have a handler that exits.
+    pub(crate) fn is_assumed_to_ignore_sigterm(&self, app: AppId) -> bool {
+        self.app(app).on_sigterm == OnSigterm::Ignore && self.unknown_sigterm.contains(self.app(app).name.as_str())
+    }
+
+    /// Whether a PodDisruptionBudget keeps at least one of the workload's pods from being evicted.
+    pub(crate) fn pdb_protects_a_pod(&self, app: AppId) -> bool {
+        self.pdbs(app).iter().any(|budget| self.plan.spec.evictions_allowed(budget) < self.app(app).replicas)
+    }
+
+    /// Whether the workload's replicas are interchangeable, so that adding one is safe to suggest.
+    pub(crate) fn can_scale(&self, app: AppId) -> bool {
+        let spec = self.app(app);
+        let is_interchangeable = match self.plan.workload_role(app) {
+            WorkloadRole::Stateless | WorkloadRole::Webhook | WorkloadRole::AddOn => true,
+            WorkloadRole::DataStore | WorkloadRole::QuorumMember | WorkloadRole::Singleton => false,
+        };
+        let shares_a_volume = spec.volume.is_some() && !spec.is_stateful();
+        let is_addable =
+            is_interchangeable && self.replicated_application(app).is_none() || self.operator_adds_members(app);
+        is_addable && spec.keeper == Keeper::Controller && !spec.is_daemon() && !shares_a_volume
+    }
+
+    /// The slowest start-up to test: [`SLOW_START_UP_TIME`], unless a probe would kill the container sooner.
+    pub(crate) fn slowest_start_up_to_test(&self, app: AppId) -> Span {
+        let spec = self.app(app);
+        spec.startup
+            .or(spec.liveness)
+            .map_or(SLOW_START_UP_TIME, |probe| SLOW_START_UP_TIME.min(tolerated_start_up(probe)))
+    }
+
+    /// Whether the liveness probe would kill a container that takes [`SLOW_START_UP_TIME`] to start.
+    pub(super) fn needs_startup_probe(&self, app: AppId) -> bool {
+        self.app(app).startup.is_none() && self.slowest_start_up_to_test(app) < SLOW_START_UP_TIME
+    }
+}
+
+/// The longest start-up that a probe tolerates: one second less than the time until it first restarts the container.
+fn tolerated_start_up(probe: ProbeSpec) -> Span {
+    let retries = probe.period.as_nanos().saturating_mul(probe.failures.saturating_sub(1).into());
+    Span::nanos(probe.initial_delay.as_nanos().saturating_add(retries)).saturating_sub(Span::secs(1))
+}

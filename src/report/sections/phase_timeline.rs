@@ -1,0 +1,165 @@
+//! Text timeline of an upgrade. Each node or node group gets one line: label, start time, duration and a bar of phase
+//! letters.
+
+use crate::report::figures::{clock, length};
+use crate::report::history::overlap::visible_phases;
+use crate::report::safe::padded;
+use crate::sim::outcome::Step;
+
+/// Columns that a line needs for everything except its bar.
+const LINE_WIDTH_WITHOUT_BAR_COLUMNS: usize = 38;
+/// Width of the node or group name, in columns.
+pub(crate) const LABEL_WIDTH_COLUMNS: usize = 14;
+
+/// The letter for each upgrade phase, in the order in which a node goes through them. The names are those of
+/// `StepPhase`.
+pub(crate) const PHASE_LETTERS: [(&str, char); 12] = [
+    ("premarked", 'p'),
+    ("surge-wait", 'w'),
+    ("cordoned", 'c'),
+    ("draining", 'd'),
+    ("detaching", 'x'),
+    ("transition", 't'),
+    ("booting", 'b'),
+    ("joining", 'j'),
+    ("gate", 'g'),
+    ("soak", 's'),
+    ("rollback", 'r'),
+    ("rebalancing", 'z'),
+];
+
+/// A phase name for a legend, followed by its meaning unless the name is self-explanatory.
+pub(crate) fn phase_with_meaning(phase: &str) -> String {
+    let meaning = match phase {
+        "premarked" => "preparing",
+        "surge-wait" => "waiting for surge nodes",
+        "detaching" => "leaving load balancers",
+        "transition" => "replacing or upgrading",
+        "gate" => "health check",
+        "soak" => "timed wait",
+        "rebalancing" => "removed to even out zones",
+        _ => return phase.to_owned(),
+    };
+    format!("{phase} ({meaning})")
+}
+
+/// The columns available for a bar on a page that is `columns` wide.
+pub(crate) const fn bar_columns(columns: usize) -> usize {
+    columns.saturating_sub(LINE_WIDTH_WITHOUT_BAR_COLUMNS)
+}
+
+/// The upgrade phases of one node or node group.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct PhaseBar<'a> {
+    /// The name of the node or group.
+    pub(crate) node_or_group: &'a str,
+    /// Phases as (name, start, end) in seconds. An unfinished phase lasts until the end of the run.
+    pub(crate) phases: Vec<(&'a str, f64, f64)>,
+    /// Whether a phase was still in progress when the run ended.
+    pub(crate) is_unfinished: bool,
+}
+
+impl PhaseBar<'_> {
+    /// Start of the first phase, in seconds.
+    pub(crate) fn start(&self) -> f64 {
+        self.phases.iter().map(|&(_, start, _)| start).fold(f64::INFINITY, f64::min)
+    }
+    /// End of the last phase, in seconds.
+    pub(crate) fn end(&self) -> f64 {
+        self.phases.iter().map(|&(_, _, end)| end).fold(0.0, f64::max)
+    }
+
+    /// Formats the label, start time, duration, and a bar of `columns` cells that spans the time from `from` to `to`.
+    pub(crate) fn format_line(&self, from: f64, to: f64, columns: usize) -> String {
+        format!(
+            "  {} {:>7} {:>11}  {}",
+            padded(self.node_or_group, LABEL_WIDTH_COLUMNS),
+            clock(self.start()),
+            length(self.end() - self.start()),
+            self.format_bar(from, to, columns)
+        )
+    }
+
+    /// Draws the bar. Each cell shows the phase that takes most of its time, so a very short phase is visible unless a
+    /// longer one shares its cell.
+    fn format_bar(&self, from: f64, to: f64, columns: usize) -> String {
+        let step = ((to - from) / columns as f64).max(1e-9);
+        let mut bar: String =
+            (0..columns).map(|cell| self.dominant_phase_letter(from + step * cell as f64, step)).collect();
+        let kept = bar.trim_end_matches('·').len();
+        bar.truncate(kept);
+        bar
+    }
+
+    fn dominant_phase_letter(&self, start: f64, step: f64) -> char {
+        let mut best = ('·', 0.0);
+        for &(phase, from, to) in &self.phases {
+            let shared = to.min(start + step) - from.max(start);
+            // Give a zero-length phase a tiny weight in the bar cell that contains it, so that it can still be shown.
+            let instant = from == to && (start..start + step).contains(&from);
+            let shared = if instant { step * 1e-6 } else { shared };
+            if shared > best.1 {
+                best = (phase_letter(phase), shared);
+            }
+        }
+        best.0
+    }
+}
+
+/// The letter for a phase name, or `?` for an unknown phase.
+pub(crate) fn phase_letter(phase: &str) -> char {
+    PHASE_LETTERS.iter().find(|(name, _)| *name == phase).map_or('?', |&(_, letter)| letter)
+}
+
+/// Groups the steps into one bar for each node or node group, in the order of their first step.
+pub(crate) fn phase_bars(steps: &[Step], end: f64) -> Vec<PhaseBar<'_>> {
+    let mut index: std::collections::BTreeMap<&str, usize> = std::collections::BTreeMap::new();
+    let mut units: Vec<PhaseBar<'_>> = Vec::new();
+    for step in steps {
+        let place = *index.entry(&step.unit).or_insert_with(|| {
+            units.push(PhaseBar { node_or_group: &step.unit, phases: Vec::new(), is_unfinished: false });
+            units.len() - 1
+        });
+        units[place].phases.push((&step.phase, step.start_s, step.end_s.unwrap_or(end)));
+        units[place].is_unfinished |= step.end_s.is_none();
+    }
+    for unit in &mut units {
+        let phases: Vec<_> = unit.phases.iter().map(|&(phase, from, to)| ((from, to), phase)).collect();
+        unit.phases = visible_phases(&phases).into_iter().map(|((from, to), phase)| (phase, from, to)).collect();
+    }
+    // Omit bars of zero length, such as a node pool's health check that passed immediately.
+    units.retain(|unit| unit.is_unfinished || unit.end() > unit.start());
+    units
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn test_step(unit: &str, phase: &str, start_s: f64, end_s: Option<f64>) -> Step {
+        Step { unit: unit.to_owned(), phase: phase.to_owned(), start_s, end_s }
+    }
+
+    #[test]
+    fn bar_cell_shows_the_phase_that_covers_most_of_its_time() {
+        let steps = [
+            test_step("n1", "draining", 0.0, Some(20.0)),
+            test_step("n1", "booting", 20.0, Some(46.0)),
+            test_step("n2", "draining", 40.0, None),
+        ];
+        let units = phase_bars(&steps, 46.0);
+        assert_eq!(units.len(), 2);
+        assert_eq!(units[0].format_bar(0.0, 46.0, 46), format!("{}{}", "d".repeat(20), "b".repeat(26)));
+        assert_eq!(units[1].format_bar(0.0, 46.0, 46), format!("{}{}", "·".repeat(40), "d".repeat(6)));
+        assert!(units[1].is_unfinished && !units[0].is_unfinished);
+    }
+
+    #[test]
+    fn each_phase_has_a_unique_letter() {
+        let mut letters: Vec<char> = PHASE_LETTERS.iter().map(|&(_, letter)| letter).collect();
+        letters.sort_unstable();
+        letters.dedup();
+        assert_eq!(letters.len(), PHASE_LETTERS.len());
+        assert_eq!(phase_letter("unheard-of"), '?');
+    }
+}

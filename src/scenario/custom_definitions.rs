@@ -1,0 +1,116 @@
+//! Custom strategies, fault kinds and invariants that a program using the library adds to the built-in ones.
+
+use crate::config::{Diagnostics, Entry, Place, Problem, code, nearest};
+use crate::fault::{self, FaultEntry, UnknownFault};
+use crate::observe::own::Law;
+use crate::strategy::StrategyEntry;
+use crate::strategy::catalog::{self as strategies, UnknownStrategy};
+
+/// Custom strategies, fault kinds and invariants to use when parsing a scenario.
+///
+/// A scenario file that names one can be loaded only by a program that defines it, not by the `rollproof` command.
+///
+/// ```
+/// use rollproof::api::{Law, Own};
+/// use rollproof::scenario::Scenario;
+/// use rollproof::sim::outcome::Verdict;
+///
+/// let own = Own::new().law(Law::always("all of etcd is up", |truth| truth.etcd_margin() >= 1));
+/// let plan = Scenario::from_toml_with(
+///     r#"
+///     schema = 1
+///     [cluster]
+///     version = { from = "1.14.10", to = "1.15.7" }
+///     [strategy]
+///     name = "kops-1.15"
+///     "#,
+///     &own,
+/// )?;
+/// assert_eq!(plan.run(1)?.verdict, Verdict::Refuted, "a roll stops one member after another");
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Clone, Debug, Default)]
+pub struct Own {
+    invariants: Vec<Law>,
+    strategies: Vec<&'static StrategyEntry>,
+    faults: Vec<&'static FaultEntry>,
+}
+
+impl Own {
+    /// Creates an empty set of custom definitions.
+    pub fn new() -> Own {
+        Own::default()
+    }
+    /// Adds an invariant that is always checked, regardless of the scenario's objective.
+    pub fn law(mut self, law: Law) -> Own {
+        self.invariants.push(law);
+        self
+    }
+    /// Adds a strategy that `[strategy]` can name.
+    pub fn strategy(mut self, entry: &'static StrategyEntry) -> Own {
+        self.strategies.push(entry);
+        self
+    }
+    /// Adds a fault kind that `[[fault]]` can name and that a proof can inject.
+    pub fn fault(mut self, kind: &'static FaultEntry) -> Own {
+        self.faults.push(kind);
+        self
+    }
+    /// The custom invariants.
+    pub fn laws(&self) -> &[Law] {
+        &self.invariants
+    }
+    /// The names of the custom strategies and fault kinds.
+    pub fn names(&self) -> impl Iterator<Item = &'static str> {
+        self.custom_catalog_entries().map(|entry| entry.name)
+    }
+
+    fn custom_catalog_entries(&self) -> impl Iterator<Item = &'static Entry> {
+        let strategies = self.strategies.iter().map(|strategy| strategy.entry);
+        strategies.chain(self.faults.iter().map(|kind| kind.entry))
+    }
+
+    /// The built-in strategies, followed by the custom ones.
+    pub(super) fn all_strategies(&self) -> impl Iterator<Item = &'static StrategyEntry> {
+        strategies::CATALOG.iter().chain(&self.strategies).copied()
+    }
+    /// The built-in fault kinds, followed by the custom ones.
+    pub(crate) fn all_faults(&self) -> impl Iterator<Item = &'static FaultEntry> {
+        fault::CATALOG.iter().chain(&self.faults).copied()
+    }
+    /// Looks up a built-in or custom strategy by name.
+    pub(super) fn find_strategy(&self, name: &str) -> Result<&'static StrategyEntry, UnknownStrategy> {
+        let names = || self.all_strategies().map(|strategy| strategy.entry.name);
+        let found = self.all_strategies().find(|strategy| strategy.entry.name == name);
+        found.ok_or_else(|| UnknownStrategy { name: name.to_owned(), nearest: nearest(name, names()) })
+    }
+    /// Looks up a built-in or custom fault kind by name.
+    pub(super) fn find_fault(&self, name: &str) -> Result<&'static FaultEntry, UnknownFault> {
+        let names = || self.all_faults().map(|kind| kind.entry.name);
+        let found = self.all_faults().find(|kind| kind.entry.name == name);
+        found.ok_or_else(|| UnknownFault { name: name.to_owned(), nearest: nearest(name, names()) })
+    }
+
+    /// Reports invalid custom definitions, such as a duplicate name or a default value that does not parse.
+    pub(super) fn report_invalid_definitions(&self, problems: &Diagnostics) {
+        let report = |message: String, help: &str| {
+            problems.report(Problem::error(code::VALUE, message, Place::Nowhere).help(help));
+        };
+        let mut strategies: Vec<&str> = self.all_strategies().map(|strategy| strategy.entry.name).collect();
+        let mut faults: Vec<&str> = self.all_faults().map(|kind| kind.entry.name).collect();
+        for (what, names) in [("strategies", &mut strategies), ("fault kinds", &mut faults)] {
+            names.sort_unstable();
+            for pair in names.windows(2).filter(|pair| pair[0] == pair[1]) {
+                report(format!("two {what} are named `{}`", pair[0]), "rename the custom strategy or fault kind");
+            }
+        }
+        for entry in self.custom_catalog_entries() {
+            for mistake in entry.mistakes() {
+                report(
+                    format!("custom strategy or fault kind `{}` is invalid: {mistake}", entry.name),
+                    "fix the `Entry` that defines the custom strategy or fault kind in your Rust code",
+                );
+            }
+        }
+    }
+}

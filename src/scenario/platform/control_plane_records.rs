@@ -1,0 +1,528 @@
+//! Setting definitions for `[cluster.control_plane]`, `[cluster.etcd]` and `[cluster.timings]`.
+
+use crate::base::Span;
+use crate::config::{Entry, Kind, Resource, Setting};
+use crate::scenario::settings::record::{
+    NODE_CAPACITY_MISSING_UNIT_THRESHOLD, bool_setting, count_setting, distribution_setting, duration_setting,
+    estimate, nonzero_duration_setting, resource_setting, settings_table_entry, unitless_setting,
+};
+use crate::scenario::settings::section::{OptionalSetting, TableDefinition};
+use crate::world::spec::CONTROLLER_LIMIT_MAX;
+
+const ELECTION_SOURCE: &str = "kubernetes component-base/config/v1alpha1/defaults.go";
+const NODE_LIFECYCLE_SOURCE: &str = "kubernetes pkg/controller/nodelifecycle/config/v1alpha1/defaults.go";
+const CLIENT_LIMITS_SOURCE: &str =
+    "kube-controller-manager flag defaults, as listed in kops pkg/apis/kops/componentconfig.go";
+const WORKERS_SOURCE: &str = "kubernetes pkg/controller/*/config/v1alpha1/defaults.go";
+const ETCD_SOURCE: &str = "etcd embed/config.go";
+
+pub(crate) static CONTROL_PLANE_TABLE: TableDefinition = TableDefinition {
+    entry: &settings_table_entry(
+        "control-plane",
+        "The control-plane nodes.",
+        &CONTROL_PLANE_SETTINGS,
+        &["kops docs/operations/high_availability.md"],
+    ),
+    optionals: &[],
+};
+static CONTROL_PLANE_SETTINGS: [Setting; 7] = [
+    count_setting(
+        "replicas",
+        "nodes",
+        1..=9,
+        "3",
+        "Number of control-plane nodes. Each runs a voting etcd member.",
+        "kops docs/operations/high_availability.md: three control-plane nodes",
+    ),
+    count_setting(
+        "zones",
+        "zones",
+        1..=9,
+        "3",
+        "Number of availability zones that control-plane nodes are spread over, round-robin.",
+        "kops docs/operations/high_availability.md: one zone per control-plane node",
+    ),
+    bool_setting(
+        "schedulable",
+        "false",
+        "Whether workload pods can be scheduled on control-plane nodes (no NoSchedule taint).",
+        "kops: control-plane nodes have the taint node-role.kubernetes.io/master:NoSchedule",
+    ),
+    resource_setting(
+        "cpu",
+        Resource::Cpu,
+        NODE_CAPACITY_MISSING_UNIT_THRESHOLD,
+        1..=1_000_000,
+        "1000",
+        "Allocatable CPU of each control-plane node.",
+        "kops upup/pkg/fi/cloudup/populateinstancegroup_spec.go: m3.medium, one core",
+    ),
+    resource_setting(
+        "memory",
+        Resource::Memory,
+        NODE_CAPACITY_MISSING_UNIT_THRESHOLD,
+        1..=100_000_000,
+        "3700",
+        "Allocatable memory of each control-plane node.",
+        "AWS: an m3.medium has 3.75 GiB; the kubelet's eviction threshold is 100 MiB",
+    ),
+    unitless_setting(
+        "kubelet_to",
+        Kind::Choice(&["own", "load-balancer"]),
+        "\"own\"",
+        "Which API server the kubelet on a control-plane node uses. `own`: the local one, whose shutdown then waits \
+         for that kubelet's watches; `load-balancer`: any, through the load balancer.",
+        "kOps, and kubeadm since 1.33 (ControlPlaneKubeletLocalMode), use the local API server; older kubeadm uses \
+         the load balancer",
+    ),
+    bool_setting(
+        "hidden",
+        "false",
+        "Whether the control-plane nodes are invisible to the scheduler, so that they are not topology domains and run \
+         no workloads. A managed control plane is always invisible.",
+        "kubeadm and kOps register control-plane nodes as Node objects",
+    ),
+];
+
+pub(crate) static API_SERVER_TABLE: TableDefinition = TableDefinition {
+    entry: &settings_table_entry(
+        "api-server",
+        "The kube-apiserver on each control-plane node.",
+        &API_SERVER_SETTINGS,
+        &["kubernetes apiserver pkg/server/config.go"],
+    ),
+    optionals: &[&OPTIONAL_LIVENESS_FAILURE_THRESHOLD],
+};
+static OPTIONAL_LIVENESS_FAILURE_THRESHOLD: OptionalSetting = OptionalSetting {
+    entry: settings_table_entry(
+        "liveness-failures",
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &LIVENESS_FAILURE_THRESHOLD_SETTING,
+        &["kops upup/models/nodeup"],
+    ),
+    disabling_keyword: "by-tool",
+    is_unset_by_default: true,
+};
+static LIVENESS_FAILURE_THRESHOLD_SETTING: [Setting; 1] = [count_setting(
+    "liveness_failures",
+    "probes",
+    1..=1000,
+    "8",
+    "Failed liveness probes, 10 s apart, after which the kubelet restarts an API server that cannot reach etcd \
+     (failureThreshold). `by-tool` uses the upgrade tool's default.",
+    "kubeadm, and kOps since 1.31, set failureThreshold to 8; older kOps sets 3",
+)];
+static API_SERVER_SETTINGS: [Setting; 6] = [
+    duration_setting(
+        "shutdown_delay",
+        "\"0s\"",
+        "How long an API server keeps serving after SIGTERM (--shutdown-delay-duration).",
+        "kubernetes apiserver pkg/server/config.go",
+    ),
+    distribution_setting(
+        "listen",
+        "{ uniform = [\"1s\", \"3s\"] }",
+        "Time from the start of kube-apiserver until it accepts connections.",
+        estimate!("kube-apiserver 1.20 took about 2 s to restart on a 2-core host"),
+    ),
+    distribution_setting(
+        "ready",
+        "{ uniform = [\"5s\", \"15s\"] }",
+        "Time from kube-apiserver accepting connections until /readyz succeeds, provided that etcd is available.",
+        estimate!("post-start hooks and informer syncs take 5 to 20 s in a small cluster"),
+    ),
+    duration_setting(
+        "grace",
+        "\"30s\"",
+        "Termination grace period of kube-apiserver: the maximum time from SIGTERM to SIGKILL.",
+        "kubernetes pkg/apis/core/v1/defaults.go: the default termination grace period, also used for static pods",
+    ),
+    bool_setting(
+        "liveness",
+        "true",
+        "Whether kube-apiserver has a liveness probe, so that the kubelet restarts it when etcd stays unreachable.",
+        "kubeadm and kops, kube-apiserver manifest: a liveness probe every 10 s",
+    ),
+    unitless_setting(
+        "etcd_servers",
+        Kind::Choice(&["own", "all"]),
+        "\"own\"",
+        "etcd members that each API server uses (--etcd-servers). `own`: only the local member; `all`: every member, \
+         so the API server keeps working while its local member is down.",
+        "kubeadm and kOps list only the local etcd member; Kubespray and external etcd setups list all members",
+    ),
+];
+
+pub(crate) static CONTROLLER_MANAGER_TABLE: TableDefinition = TableDefinition {
+    entry: &settings_table_entry(
+        "controllers",
+        "Settings of kube-controller-manager. The leader election settings also apply to kube-scheduler.",
+        &CONTROLLER_MANAGER_SETTINGS,
+        &[ELECTION_SOURCE, NODE_LIFECYCLE_SOURCE],
+    ),
+    optionals: &[&OPTIONAL_NODE_MONITOR_GRACE_PERIOD, &OPTIONAL_POD_EVICTION_MODE, &OPTIONAL_CONTROLLER_RESTART_DELAY],
+};
+static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
+    nonzero_duration_setting(
+        "node_monitor_period",
+        "\"5s\"",
+        "How often the node lifecycle controller checks node health (--node-monitor-period).",
+        NODE_LIFECYCLE_SOURCE,
+    ),
+    nonzero_duration_setting(
+        "lease_duration",
+        "\"15s\"",
+        "Time without renewal after which another candidate can take over the leader's Lease \
+         (--leader-elect-lease-duration).",
+        ELECTION_SOURCE,
+    ),
+    nonzero_duration_setting(
+        "renew_deadline",
+        "\"10s\"",
+        "Time after which a leader that cannot renew its Lease exits (--leader-elect-renew-deadline).",
+        ELECTION_SOURCE,
+    ),
+    nonzero_duration_setting(
+        "retry_period",
+        "\"2s\"",
+        "Interval between attempts to acquire or renew the leader Lease (--leader-elect-retry-period).",
+        ELECTION_SOURCE,
+    ),
+    duration_setting(
+        "toleration",
+        "\"5m\"",
+        "How long pods stay on a not-ready or unreachable node before they are evicted (default tolerationSeconds).",
+        "kubernetes plugin/pkg/admission/defaulttolerationseconds/admission.go",
+    ),
+    duration_setting(
+        "pod_eviction_timeout",
+        "\"5m\"",
+        "Time after a node's last heartbeat at which its pods are deleted (--pod-eviction-timeout). Used with \
+         `eviction = \"timeout\"`.",
+        NODE_LIFECYCLE_SOURCE,
+    ),
+    distribution_setting(
+        "cache_sync",
+        "{ uniform = [\"1s\", \"3s\"] }",
+        "Time that a newly elected leader needs to sync its informer caches before its controllers start.",
+        estimate!(
+            "a new kube-controller-manager leader syncs its caches in 1 to 3 s in a small cluster, and in 10 to 30 s \
+             at 5,000 nodes"
+        ),
+    ),
+    count_setting(
+        "kube_api_qps",
+        "requests/s",
+        1..=CONTROLLER_LIMIT_MAX,
+        "20",
+        "Sustained rate of API requests of each controller (--kube-api-qps). When many pods are evicted at once, \
+         it limits how soon they leave the endpoints and are replaced.",
+        CLIENT_LIMITS_SOURCE,
+    ),
+    count_setting(
+        "kube_api_burst",
+        "requests",
+        1..=CONTROLLER_LIMIT_MAX,
+        "30",
+        "API requests that each controller can send at once before `kube_api_qps` applies (--kube-api-burst).",
+        CLIENT_LIMITS_SOURCE,
+    ),
+    count_setting(
+        "concurrent_deployment_syncs",
+        "workers",
+        1..=CONTROLLER_LIMIT_MAX,
+        "5",
+        "Number of Deployments that are reconciled at the same time (--concurrent-deployment-syncs).",
+        WORKERS_SOURCE,
+    ),
+    count_setting(
+        "concurrent_statefulset_syncs",
+        "workers",
+        1..=CONTROLLER_LIMIT_MAX,
+        "5",
+        "Number of StatefulSets that are reconciled at the same time (--concurrent-statefulset-syncs).",
+        WORKERS_SOURCE,
+    ),
+    count_setting(
+        "concurrent_daemonset_syncs",
+        "workers",
+        1..=CONTROLLER_LIMIT_MAX,
+        "2",
+        "Number of DaemonSets that are reconciled at the same time (--concurrent-daemonset-syncs).",
+        WORKERS_SOURCE,
+    ),
+    count_setting(
+        "concurrent_replicaset_syncs",
+        "workers",
+        1..=CONTROLLER_LIMIT_MAX,
+        "5",
+        "Number of ReplicaSets that are reconciled at the same time (--concurrent-replicaset-syncs).",
+        WORKERS_SOURCE,
+    ),
+    count_setting(
+        "concurrent_job_syncs",
+        "workers",
+        1..=CONTROLLER_LIMIT_MAX,
+        "5",
+        "Number of Jobs that are reconciled at the same time (--concurrent-job-syncs).",
+        WORKERS_SOURCE,
+    ),
+    count_setting(
+        "concurrent_service_endpoint_syncs",
+        "workers",
+        1..=CONTROLLER_LIMIT_MAX,
+        "5",
+        "Number of Services whose EndpointSlices are reconciled at the same time \
+         (--concurrent-service-endpoint-syncs).",
+        WORKERS_SOURCE,
+    ),
+];
+static OPTIONAL_NODE_MONITOR_GRACE_PERIOD: OptionalSetting = OptionalSetting {
+    entry: settings_table_entry(
+        "node-monitor-grace",
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &NODE_MONITOR_GRACE_SETTING,
+        &[NODE_LIFECYCLE_SOURCE],
+    ),
+    disabling_keyword: "by-version",
+    is_unset_by_default: true,
+};
+static NODE_MONITOR_GRACE_SETTING: [Setting; 1] = [nonzero_duration_setting(
+    "node_monitor_grace",
+    "\"40s\"",
+    "Time without a heartbeat after which a node's Ready condition becomes Unknown (--node-monitor-grace-period).",
+    "kubernetes PR 126287: the node monitor grace period is 40 s before 1.32, and 50 s since",
+)];
+static OPTIONAL_POD_EVICTION_MODE: OptionalSetting = OptionalSetting {
+    entry: settings_table_entry(
+        "eviction",
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &POD_EVICTION_MODE_SETTING,
+        &[NODE_LIFECYCLE_SOURCE],
+    ),
+    disabling_keyword: "by-version",
+    is_unset_by_default: true,
+};
+static POD_EVICTION_MODE_SETTING: [Setting; 1] = [unitless_setting(
+    "eviction",
+    Kind::Choice(&["taints", "timeout"]),
+    "\"taints\"",
+    "How pods are evicted from a failed node. `taints`: by a NoExecute taint, once their toleration expires; \
+     `timeout`: after --pod-eviction-timeout.",
+    "kubernetes pkg/features/kube_features.go: TaintBasedEvictions is enabled by default since 1.13",
+)];
+static OPTIONAL_CONTROLLER_RESTART_DELAY: OptionalSetting = OptionalSetting {
+    entry: settings_table_entry(
+        "restart",
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &CONTROLLER_RESTART_DELAY_SETTING,
+        &["kubernetes pkg/kubelet/kuberuntime"],
+    ),
+    disabling_keyword: "never",
+    is_unset_by_default: false,
+};
+static CONTROLLER_RESTART_DELAY_SETTING: [Setting; 1] = [distribution_setting(
+    "restart",
+    "{ uniform = [\"1s\", \"3s\"] }",
+    "Time until kube-controller-manager or kube-scheduler is restarted after it exits.",
+    "kubernetes pkg/kubelet/kuberuntime: after its first exit, a container is restarted at the kubelet's next sync",
+)];
+
+pub(crate) static ETCD_TABLE: TableDefinition = TableDefinition {
+    entry: &settings_table_entry(
+        "etcd",
+        "The etcd cluster, with one member on each control-plane node.",
+        &ETCD_SETTINGS,
+        &[ETCD_SOURCE],
+    ),
+    optionals: &[&OPTIONAL_ETCD_PRE_VOTE, &OPTIONAL_FSYNC_LATENCY_WHEN_BUSY],
+};
+/// The longest election timeout that etcd accepts. Source: etcd embed/config.go, maxElectionMs.
+const MAX_ELECTION_TIMEOUT: Span = Span::secs(50);
+static ETCD_SETTINGS: [Setting; 3] = [
+    unitless_setting(
+        "heartbeat",
+        Kind::Duration { min: Span::millis(1), max: Span::secs(10) },
+        "\"100ms\"",
+        "Interval between the etcd leader's heartbeats (--heartbeat-interval).",
+        ETCD_SOURCE,
+    ),
+    unitless_setting(
+        "election",
+        Kind::Duration { min: Span::millis(5), max: MAX_ELECTION_TIMEOUT },
+        "\"1s\"",
+        "Time without a heartbeat after which an etcd follower starts an election (--election-timeout). Must be at \
+         least five times `heartbeat`.",
+        ETCD_SOURCE,
+    ),
+    distribution_setting(
+        "fsync",
+        "{ lognormal = { median = \"1500us\", p99 = \"10ms\" } }",
+        "Time for an etcd member to write a log entry to disk (WAL fsync latency).",
+        "etcd op-guide/performance and hardware pages: under 10 ms at the 99th percentile on SSDs",
+    ),
+];
+static OPTIONAL_ETCD_PRE_VOTE: OptionalSetting = OptionalSetting {
+    entry: settings_table_entry(
+        "pre-vote",
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &ETCD_PRE_VOTE_SETTING,
+        &[ETCD_SOURCE],
+    ),
+    disabling_keyword: "by-version",
+    is_unset_by_default: true,
+};
+static ETCD_PRE_VOTE_SETTING: [Setting; 1] = [bool_setting(
+    "pre_vote",
+    "true",
+    "Whether etcd runs a Raft pre-vote phase before each election (--pre-vote).",
+    "etcd embed/config.go: pre-vote is disabled up to 3.4, and enabled since 3.5",
+)];
+
+static OPTIONAL_FSYNC_LATENCY_WHEN_BUSY: OptionalSetting = OptionalSetting {
+    entry: settings_table_entry(
+        "fsync-busy",
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &FSYNC_LATENCY_WHEN_BUSY_SETTING,
+        &["etcd op-guide/hardware"],
+    ),
+    disabling_keyword: "none",
+    is_unset_by_default: true,
+};
+static FSYNC_LATENCY_WHEN_BUSY_SETTING: [Setting; 1] = [distribution_setting(
+    "fsync_busy",
+    "{ uniform = [\"10ms\", \"100ms\"] }",
+    "etcd's fsync latency while the container runtime on any node is creating, starting or cleaning up containers. \
+     Set it only if etcd shares a disk with the container runtimes.",
+    "etcd op-guide/hardware and tuning: disk writes by other processes delay etcd, because with ext4 data=ordered an \
+     fsync waits for the running transaction. rollproof assumes dedicated etcd disks unless this is set",
+)];
+
+pub(crate) static CLUSTER_TIMINGS_TABLE: TableDefinition = TableDefinition {
+    entry: &CLUSTER_TIMINGS_TABLE_ENTRY,
+    optionals: &[&OPTIONAL_KUBE_PROXY_MIN_SYNC_PERIOD, &OPTIONAL_POD_RESOURCE_RECLAIM_DELAY],
+};
+static OPTIONAL_KUBE_PROXY_MIN_SYNC_PERIOD: OptionalSetting = OptionalSetting {
+    entry: settings_table_entry(
+        "proxy-min-sync",
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &KUBE_PROXY_MIN_SYNC_PERIOD_SETTING,
+        &["kubernetes PR 92836"],
+    ),
+    disabling_keyword: "by-version",
+    is_unset_by_default: true,
+};
+static KUBE_PROXY_MIN_SYNC_PERIOD_SETTING: [Setting; 1] = [duration_setting(
+    "proxy_min_sync",
+    "\"1s\"",
+    "Minimum interval between kube-proxy's rule syncs (--iptables-min-sync-period).",
+    "kubernetes PR 92836: kube-proxy's minimum sync period is 0 s before 1.20, and 1 s since; kube-up and GKE set 10 \
+     s (cluster/gce/gci/configure-helper.sh)",
+)];
+static OPTIONAL_POD_RESOURCE_RECLAIM_DELAY: OptionalSetting = OptionalSetting {
+    entry: settings_table_entry(
+        "reclaim",
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &POD_RESOURCE_RECLAIM_DELAY_SETTING,
+        &["kubernetes pkg/kubelet/kubelet.go"],
+    ),
+    disabling_keyword: "by-version",
+    is_unset_by_default: true,
+};
+static POD_RESOURCE_RECLAIM_DELAY_SETTING: [Setting; 1] = [distribution_setting(
+    "reclaim",
+    "{ uniform = [\"500ms\", \"3s\"] }",
+    "Time from the removal of a pod's sandbox until the kubelet has reclaimed the pod's resources.",
+    "kubernetes pkg/kubelet: a pod's resources are reclaimed in 0.5 to 3 s by housekeeping; since 1.22, in up to 1.1 \
+     s by the pod worker",
+)];
+static CLUSTER_TIMINGS_TABLE_ENTRY: Entry = settings_table_entry(
+    "timings",
+    "Network and component latencies that depend on the environment rather than on the Kubernetes version.",
+    &TIMINGS_SETTINGS,
+    &["kubernetes issue 124272", "kubernetes community sig-scalability/slos/pod_startup_latency.md"],
+);
+static TIMINGS_SETTINGS: [Setting; 12] = [
+    distribution_setting(
+        "network",
+        "{ uniform = [\"100us\", \"900us\"] }",
+        "One-way network latency between two nodes.",
+        estimate!("network latency is about 0.5 ms between availability zones in one region"),
+    ),
+    distribution_setting(
+        "watch",
+        "{ uniform = [\"2ms\", \"20ms\"] }",
+        "Time from an etcd commit until a watcher receives the event, excluding network latency.",
+        estimate!("a watcher reacts 5 to 50 ms after an API write"),
+    ),
+    distribution_setting(
+        "reconcile",
+        "{ uniform = [\"5ms\", \"50ms\"] }",
+        "Time that a controller needs to reconcile one object.",
+        estimate!("an EndpointSlice is updated 10 to 100 ms after a pod changes"),
+    ),
+    distribution_setting(
+        "scheduling",
+        "{ uniform = [\"1ms\", \"5ms\"] }",
+        "Time that kube-scheduler needs to schedule one pod.",
+        "kubernetes PR 115422: kube-scheduler schedules about 300 to 1,000 pods per second",
+    ),
+    distribution_setting(
+        "pod_worker",
+        "{ uniform = [\"2ms\", \"50ms\"] }",
+        "Time from the kubelet receiving a pod update until its pod worker acts on it.",
+        estimate!("a container gets SIGTERM 10 to 100 ms after its pod is deleted"),
+    ),
+    distribution_setting(
+        "sandbox",
+        "{ uniform = [\"300ms\", \"1s\"] }",
+        "Time to create a pod sandbox and set up its network.",
+        "kubernetes issue 42000: 200 to 731 ms from scheduled to running, measured with kubemark",
+    ),
+    distribution_setting(
+        "container_start",
+        "{ uniform = [\"100ms\", \"500ms\"] }",
+        "Time to create and start a container whose image is already on the node.",
+        "kubernetes community sig-scalability/slos/pod_startup_latency.md",
+    ),
+    distribution_setting(
+        "sandbox_removal",
+        "{ uniform = [\"50ms\", \"500ms\"] }",
+        "Time from the exit of a pod's last container until its network is torn down.",
+        "kubernetes pkg/kubelet/kuberuntime: the sandbox is stopped right after its containers",
+    ),
+    distribution_setting(
+        "proxy_sync",
+        "{ uniform = [\"30ms\", \"150ms\"] }",
+        "Time that kube-proxy needs for one sync of its rules.",
+        estimate!(
+            "the sync time is that of kube-proxy in iptables mode with few Services; kubernetes issue 138073 reports \
+             2.8 s with 139,000 endpoints"
+        ),
+    ),
+    distribution_setting(
+        "proxy_start",
+        "{ uniform = [\"2s\", \"5s\"] }",
+        "Time from the start of kube-proxy until it begins its first rule sync.",
+        "kubernetes issues 75360 and 76376: kube-proxy's first sync takes about 3 s",
+    ),
+    distribution_setting(
+        "kubelet_start",
+        "{ uniform = [\"1s\", \"4s\"] }",
+        "Time from a kubelet restart until its pod workers are running.",
+        estimate!("a kubelet takes 1 to 5 s to register its node"),
+    ),
+    unitless_setting(
+        "kubelets_started",
+        Kind::Choice(&["apart", "together"]),
+        "\"apart\"",
+        "Whether the cluster's initial kubelets were started at different times (`apart`) or at once (`together`). \
+         If together, their status syncs (every 10 s) and garbage collections (every minute) coincide.",
+        "kubernetes pkg/kubelet: the status sync and garbage collection periods are measured from the start of the \
+         kubelet process",
+    ),
+];
+
+/// The source cited for the default etcd version.
+pub(crate) const ETCD_VERSION_SOURCE: &str =
+    "kubernetes cmd/kubeadm/app/constants/constants.go: kubeadm's etcd version for this Kubernetes version";

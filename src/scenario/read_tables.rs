@@ -1,0 +1,268 @@
+//! Converts parsed TOML into the parts of a scenario, in one pass that reports every problem.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::accepted::{self, AcceptedFindings};
+use super::assumed::{self, AssumedValues};
+use super::context::{ReadContext, SCHEMA, toml_string_literal};
+use super::gaps::{self, Gap};
+use super::platform::cloud::{self, Cloud};
+use super::platform::layout::{self, ParsedLayout};
+use super::platform::managed::ControlPlaneHosting;
+use super::platform::{cluster, pool};
+use super::settings::resolved_toml::ResolvedTomlWriter;
+use super::upgrade::actors::{self, Beside};
+use super::upgrade::pool_strategy::PoolStrategies;
+use super::upgrade::strategy::Chosen;
+use super::upgrade::{fault, intermediate_versions, objective, probe, strategy};
+use super::workload::workload_limit::collect_time_at_risk_limits;
+use super::workload::{app, network, operators, pdb, rollout, traffic, webhook};
+use super::{Limits, ObjectName, Own, checks};
+use crate::base::{IdVec, Span};
+use crate::config::quantity::{is_label, label_of};
+use crate::config::{Diagnostics, Reader, Table};
+use crate::strategy::checks::skew::SkewPolicy;
+use crate::strategy::delivery::Rollout;
+use crate::strategy::hops::version_steps_within_skew;
+use crate::strategy::rebalancing::ZoneRebalancer;
+use crate::strategy::runbook::Runbook;
+use crate::world::behaviour::etcd::of_kubernetes;
+use crate::world::ids::{AppId, PoolId};
+use crate::world::spec::{ClusterLayout, Quota, Spec};
+
+/// The parts of a scenario read from its table. Valid only if no error was reported.
+pub(super) struct ScenarioParts {
+    pub(super) name: String,
+    pub(super) description: String,
+    pub(super) spec: Arc<Spec>,
+    pub(super) layout: Arc<ClusterLayout>,
+    pub(super) roles: IdVec<AppId, Option<super::WorkloadRole>>,
+    pub(super) object_names: IdVec<AppId, ObjectName>,
+    pub(super) accepted_findings: AcceptedFindings,
+    pub(super) time_at_risk_limits: std::collections::BTreeMap<AppId, crate::base::Span>,
+    pub(super) strategy: Chosen,
+    /// The parsed runbook, if the scenario has one. Set by `upgrade::runbook::parse_runbook_and_add_faults`.
+    pub(super) runbook: Option<Arc<Runbook>>,
+    pub(super) pool_strategies: Option<PoolStrategies>,
+    pub(super) control_plane_hosting: ControlPlaneHosting,
+    pub(super) rebalancing: ZoneRebalancer,
+    pub(super) rollouts: Vec<Rollout>,
+    pub(super) concurrent_actors: Vec<Beside>,
+    pub(super) faults: fault::ParsedFaults,
+    pub(super) prices: Vec<(PoolId, f64)>,
+    pub(super) objectives: objective::ObjectivesByFaultCount,
+    pub(super) limits: Limits,
+    pub(super) presets: Vec<String>,
+    pub(super) verdict_settings: VerdictSettings,
+    pub(super) resolved_toml: String,
+}
+
+/// The scenario keys that affect the verdict but not the simulation: strictness, unsimulated input and assumed values.
+pub(super) struct VerdictSettings {
+    pub(super) strict: bool,
+    pub(super) gaps: Vec<Gap>,
+    pub(super) assumed: Vec<AssumedValues>,
+}
+
+/// The nodes, workloads and time limits of a scenario, without the objects that refer to workloads.
+fn nodes_and_workloads_spec(
+    cluster: &cluster::ParsedCluster,
+    pools: &[pool::ParsedPool],
+    apps: &[app::ParsedApp<'_>],
+    limits: &Limits,
+) -> Spec {
+    Spec {
+        control_plane: cluster.control_plane.clone(),
+        pools: pools.iter().map(|read| read.spec.clone()).collect(),
+        apps: apps.iter().map(|read| read.spec.clone()).collect(),
+        budgets: Vec::new(),
+        groups: IdVec::new(),
+        probes: IdVec::new(),
+        webhooks: IdVec::new(),
+        quota: cluster.instance_quota,
+        timings: cluster.timings.clone(),
+        horizon: limits.horizon,
+        tail: limits.tail,
+    }
+}
+
+/// Collects the keys that describe where pods may run.
+fn collect_parsed_layout<'k>(
+    cluster: &'k cluster::ParsedCluster,
+    pools: &'k [pool::ParsedPool],
+    apps: &'k [app::ParsedApp<'_>],
+    quotas: Vec<Quota>,
+) -> ParsedLayout<'k> {
+    ParsedLayout {
+        control_plane: &cluster.control_plane_options.node_group,
+        hides_control_plane: cluster.control_plane_options.is_hidden,
+        pools: pools.iter().map(|pool| &pool.nodes).collect(),
+        apps: apps.iter().map(|app| &app.pods).collect(),
+        quotas,
+        allows_pending_pods: cluster.allows_pending_pods,
+        controller_limits: cluster.control_plane_options.controller_limits,
+    }
+}
+
+/// Reads and validates all tables of a scenario. `name` is the name to use if it has no `name` key.
+pub(super) fn read_scenario_tables(
+    root: &Table,
+    name: &str,
+    custom_catalog: &Own,
+    problems: &Diagnostics,
+) -> ScenarioParts {
+    custom_catalog.report_invalid_definitions(problems);
+    let mut ctx = ReadContext::new(root, custom_catalog, problems);
+    let mut reader = Reader::new(root, problems);
+    let (name, about) = ctx.read_name_and_description(&mut reader, name);
+    let scope = ctx.read_verdict_settings(&mut reader);
+    let mut cluster = cluster::read_cluster_table(&mut ctx, &reader.required("cluster"));
+    let pools = pool::read_node_pools(&mut ctx, &reader.optional("node_pool"));
+    let mut apps = app::read_workloads(&mut ctx, &reader.optional("app"), &pools, &cluster.control_plane);
+    let budgets = pdb::read_all_pdbs(&mut ctx, &reader.optional("budget"), &apps);
+    let mut strategy = strategy::read_strategy_table(&mut ctx, &reader.required("strategy"), &pools);
+    let rollouts = rollout::read_rollouts(&mut ctx, &reader.optional("rollout"), &mut apps);
+    let objectives = objective::read_objectives(&mut ctx, &reader.optional("objective"));
+    let limits = objective::read_limits_table(&mut ctx, &reader.optional("limits"), &strategy, objectives.max_duration);
+    let traffic::ClientGroups { specs: groups, addressing } = traffic::read_client_groups(&mut ctx, &apps, &pools);
+    let (webhooks, eviction_hooks) = webhook::read_webhooks(&mut ctx, &reader.optional("webhook"), &apps);
+    let plane = ctx.resolve_control_plane_hosting(&mut cluster, &mut strategy);
+    let groups = IdVec::from_iter(groups);
+    let mut spec = Spec { budgets, groups, webhooks, ..nodes_and_workloads_spec(&cluster, &pools, &apps, &limits) };
+    let quotas = layout::read_quotas(&mut ctx, &reader.optional("resource_quota"), &spec);
+    let mut layout =
+        layout::compile_cluster_layout(collect_parsed_layout(&cluster, &pools, &apps, quotas), &mut spec, problems);
+    layout.network = network::build_network_spec(&apps, addressing, problems);
+    operators::add_operators_to_layout(&apps, eviction_hooks, &mut spec, &mut layout, problems);
+    layout.subnets = layout::read_subnets(&mut ctx, &reader.optional("subnet"), &spec);
+    spec.probes = probe::read_synthetic_probes(&mut ctx, &reader.optional("probe"), &spec);
+    let given = checks::ValidationInput {
+        spec: &spec,
+        layout: &layout,
+        cluster: &cluster.source_locations,
+        pools: &pools,
+        apps: &apps,
+        strategy: &strategy,
+        control_plane_hosting: plane,
+    };
+    checks::run_cross_table_checks(&given, problems);
+    let targets = fault::FaultTargetCluster { spec: &spec, layout: &layout };
+    let faults = fault::read_faults(&mut ctx, &reader.optional("fault"), targets);
+    let beside = actors::read_actors(&mut ctx, &reader.optional("actor"), &spec);
+    let objects = apps.iter().map(|app| app.object_name.clone()).collect();
+    let accepted = accepted::read_accepted_findings(&ctx, &reader.optional("accept").items(), &spec, &objects);
+    accepted::remove_accepted_drain_blockers(&accepted, &mut spec, &mut layout);
+    reader.finish();
+    ScenarioParts {
+        pool_strategies: PoolStrategies::from_pools(&pools, &strategy),
+        prices: pool::collect_pool_prices(&pools, problems),
+        name,
+        description: about,
+        spec: Arc::new(spec),
+        control_plane_hosting: plane,
+        rebalancing: pool::build_zone_rebalancer(&pools),
+        layout: Arc::new(layout),
+        object_names: objects,
+        accepted_findings: accepted,
+        time_at_risk_limits: collect_time_at_risk_limits(&apps, objectives.without_faults.max_exposed, problems),
+        roles: apps.iter().map(|app| app.role).collect(),
+        strategy,
+        runbook: None,
+        rollouts,
+        concurrent_actors: beside,
+        faults,
+        objectives,
+        limits,
+        verdict_settings: scope,
+        resolved_toml: ctx.resolved_toml.text().to_owned(),
+        presets: ctx.presets.into_iter().collect(),
+    }
+}
+
+impl<'a> ReadContext<'a> {
+    pub(super) fn new(root: &Table, custom_catalog: &'a Own, problems: &'a Diagnostics) -> ReadContext<'a> {
+        ReadContext {
+            problems,
+            custom_catalog,
+            resolved_toml: ResolvedTomlWriter::default(),
+            cloud: Cloud::from_scenario(root),
+            strategy: cloud::strategy_name(root).map(str::to_owned),
+            is_kops: cloud::uses_kops_strategy(root),
+            shutdown_grace: Span::ZERO,
+            presets: BTreeSet::new(),
+        }
+    }
+
+    /// Determines whether the control plane is managed, and the intermediate versions for the control plane and the
+    /// workers.
+    fn resolve_control_plane_hosting(
+        &self,
+        cluster: &mut cluster::ParsedCluster,
+        strategy: &mut Chosen,
+    ) -> ControlPlaneHosting {
+        let plane = ControlPlaneHosting::resolve(cluster.control_plane_options.managed, strategy, self.problems);
+        cluster.control_plane.managed = plane.provider().is_some();
+        self.resolve_intermediate_versions(
+            cluster,
+            strategy,
+            SkewPolicy::for_strategy(strategy.name(), plane.provider()),
+        );
+        plane
+    }
+
+    /// Sets the intermediate versions in the cluster and in the strategy.
+    fn resolve_intermediate_versions(
+        &self,
+        cluster: &mut cluster::ParsedCluster,
+        strategy: &mut Chosen,
+        skew: SkewPolicy,
+    ) {
+        let (plane, target) = (&mut cluster.control_plane, cluster.source_locations.target_version);
+        if !cluster.source_locations.has_valid_versions {
+            return;
+        }
+        if strategy.is_runbook() {
+            strategy.hops.adapt_upgrade_path_to_runbook(self, plane.managed);
+        }
+        let walked = strategy.hops.control_plane_versions(self, plane.from, plane.to, target);
+        plane.hops = intermediate_versions::pair_with_etcd_versions(plane, &walked, of_kubernetes);
+        // With a managed control plane, the provider is responsible for upgrading etcd.
+        if !plane.managed {
+            intermediate_versions::check_etcd_upgrade(self, plane, target);
+        }
+        if walked.len() > 1 && !strategy.is_runbook() {
+            strategy.goals = version_steps_within_skew(plane.from, &walked, strategy.hops.jump.then_some(skew));
+        }
+    }
+
+    fn read_verdict_settings(&mut self, reader: &mut Reader<'_>) -> VerdictSettings {
+        let strict = reader.optional("strict");
+        self.resolved_toml.write_key_if_set("strict", &strict);
+        let gaps = gaps::read_gaps(self, reader);
+        let assumed = assumed::read_assumptions(self, &reader.optional(assumed::ASSUMED_TABLE_KEY));
+        VerdictSettings { strict: strict.bool().unwrap_or(false), gaps, assumed }
+    }
+
+    fn read_name_and_description(&mut self, reader: &mut Reader<'_>, file_stem: &str) -> (String, String) {
+        let schema = reader.required("schema");
+        let _ = schema.u32(SCHEMA..=SCHEMA);
+        let name =
+            reader.optional("name").name().map_or_else(|| scenario_name_from_file_stem(file_stem), str::to_owned);
+        let about = reader.optional("about").string().unwrap_or_default().to_owned();
+        self.resolved_toml.write_line(&format!("schema = {SCHEMA}"));
+        self.resolved_toml.write_line(&format!("name = {}", toml_string_literal(&name)));
+        self.resolved_toml.write_line(&format!("about = {}", toml_string_literal(&about)));
+        super::variant::check_variant_tables(self, &reader.optional(super::variant::VARIANT_TABLE_KEY));
+        (name, about)
+    }
+}
+
+/// Derives a default scenario name from a file stem. It must be a DNS label, so that the saved scenario parses again.
+fn scenario_name_from_file_stem(file_stem: &str) -> String {
+    if is_label(file_stem) {
+        file_stem.to_owned()
+    } else {
+        label_of(file_stem).unwrap_or_else(|| "scenario".to_owned())
+    }
+}

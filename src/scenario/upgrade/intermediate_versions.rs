@@ -1,0 +1,158 @@
+//! `strategy.hops` and `strategy.hop_nodes`: the intermediate versions of an upgrade across several minor versions.
+
+use crate::base::Version;
+use crate::config::{Place, Problem, Reader, ValueKind, code};
+use crate::scenario::context::ReadContext;
+use crate::strategy::{Refusal, each_minor, walk_check};
+use crate::world::spec::ControlPlaneSpec;
+
+/// The intermediate versions that a scenario requests, and how worker nodes follow them.
+#[derive(Clone, Debug, Default)]
+pub struct Hops {
+    path: UpgradePath,
+    /// Whether worker nodes skip as many intermediate versions as the version skew policy allows.
+    pub jump: bool,
+    place: Option<Place>,
+}
+
+#[derive(Clone, Debug, Default)]
+enum UpgradePath {
+    #[default]
+    Direct,
+    EachMinor,
+    Listed(Vec<Version>),
+}
+
+/// Reads `hops` and `hop_nodes` from `[strategy]`.
+pub(in crate::scenario) fn read_intermediate_versions(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>) -> Hops {
+    let hops = reader.optional("hops");
+    let nodes = reader.optional("hop_nodes");
+    let jump = nodes.choice(&[("walk", false), ("jump", true)]).unwrap_or(false);
+    let way = match hops.value().map(|value| &value.kind) {
+        None => UpgradePath::Direct,
+        Some(ValueKind::String(_)) => match hops.choice(&[("each-minor", ())]) {
+            Some(()) => UpgradePath::EachMinor,
+            None => UpgradePath::Direct,
+        },
+        Some(_) => UpgradePath::Listed(hops.items().iter().filter_map(|item| item.version()).collect()),
+    };
+    match &way {
+        UpgradePath::Direct => {}
+        UpgradePath::EachMinor => ctx.resolved_toml.write_line("hops = \"each-minor\""),
+        UpgradePath::Listed(listed) => {
+            let listed: Vec<String> = listed.iter().map(|version| format!("\"{version}\"")).collect();
+            ctx.resolved_toml.write_line(&format!("hops = [{}]", listed.join(", ")));
+        }
+    }
+    if nodes.is_given() {
+        ctx.resolved_toml.write_line(&format!("hop_nodes = \"{}\"", if jump { "jump" } else { "walk" }));
+    }
+    Hops { path: way, jump, place: hops.is_given().then(|| hops.place()) }
+}
+
+impl Hops {
+    /// A runbook runs once and names its own versions, so it may cross several minor versions without `hops`. A
+    /// provider, however, upgrades a managed control plane only once, before the runbook.
+    pub(in crate::scenario) fn adapt_upgrade_path_to_runbook(&mut self, ctx: &ReadContext<'_>, is_managed: bool) {
+        match (self.place, is_managed) {
+            (None, false) => self.path = UpgradePath::EachMinor,
+            (Some(place), true) => {
+                let message = "on a managed control plane, a runbook can be simulated for only one minor version";
+                let help = "remove `strategy.hops`, and make the next minor version the target";
+                ctx.problems.report(Problem::error(code::VALUE, message, place).help(help));
+            }
+            (None, true) | (Some(_), false) => {}
+        }
+    }
+
+    /// The versions that the control plane is upgraded to in turn, ending with `to`. Reports a step that is not
+    /// allowed, such as a skipped minor version.
+    pub(in crate::scenario) fn control_plane_versions(
+        &self,
+        ctx: &ReadContext<'_>,
+        from: Version,
+        to: Version,
+        target_location: Place,
+    ) -> Vec<Version> {
+        let mut hops = match &self.path {
+            UpgradePath::Direct => vec![to],
+            UpgradePath::EachMinor => each_minor(from, to),
+            UpgradePath::Listed(listed) => listed.clone(),
+        };
+        if hops.last() != Some(&to) {
+            hops.push(to);
+        }
+        let Err(refusal) = walk_check(from, &hops) else { return hops };
+        let help = match (refusal, self.place) {
+            (Refusal::SkippedMinor { from, .. }, Some(_)) => {
+                format!("add a {}.{} version to `hops`, or set `hops = \"each-minor\"`", from.major, from.minor + 1)
+            }
+            _ => refusal.help(),
+        };
+        let place = self.place.unwrap_or(target_location);
+        ctx.problems.report(Problem::error(code::VALUE, refusal.to_string(), place).help(help));
+        hops
+    }
+}
+
+/// Pairs each intermediate Kubernetes version with its etcd version, clamped between the initial and final etcd
+/// versions so that etcd is never downgraded.
+pub(in crate::scenario) fn pair_with_etcd_versions(
+    control_plane: &ControlPlaneSpec,
+    hops: &[Version],
+    etcd_version_for: fn(Version) -> Version,
+) -> Vec<(Version, Version)> {
+    let between = hops.iter().take(hops.len().saturating_sub(1));
+    let (least, most) = (control_plane.etcd.from, control_plane.etcd.to.max(control_plane.etcd.from));
+    between.map(|version| (*version, etcd_version_for(*version).clamp(least, most))).collect()
+}
+
+/// The first etcd 3.5 release that repairs the stale membership data that breaks an upgrade to 3.6. Source: etcd blog,
+/// "Avoiding zombie cluster members when upgrading to etcd v3.6"; etcd issues 19557 and 20793.
+const MIN_ETCD_FOR_UPGRADE_TO_3_6: Version = Version::new(3, 5, 26);
+
+/// The oldest release from which etcd supports an upgrade to 3.7. Source: etcd documentation, "Upgrade etcd from v3.6
+/// to v3.7".
+const MIN_ETCD_FOR_UPGRADE_TO_3_7: Version = Version::new(3, 6, 11);
+
+/// Warns if etcd would skip a minor version, or go to 3.6 or 3.7 from too old a patch release. Source: etcd
+/// documentation, "Upgrade etcd": one minor at a time.
+pub(in crate::scenario) fn check_etcd_upgrade(
+    ctx: &ReadContext<'_>,
+    control_plane: &ControlPlaneSpec,
+    target_location: Place,
+) {
+    let steps = [control_plane.etcd.from]
+        .into_iter()
+        .chain(control_plane.hops.iter().map(|(_, etcd)| *etcd))
+        .chain([control_plane.etcd.to]);
+    let steps: Vec<Version> = steps.collect();
+    for pair in steps.windows(2) {
+        let (from, to) = (pair[0], pair[1]);
+        if from.major == to.major && to.minor > from.minor + 1 {
+            let message =
+                format!("etcd would be upgraded from {from} to {to}, but it supports only one minor version at a time");
+            ctx.problems.report(Problem::warning(code::VALUE, message, target_location));
+        }
+        if to.at_least(3, 6) && !from.at_least(3, 6) && from < MIN_ETCD_FOR_UPGRADE_TO_3_6 {
+            let message = format!(
+                "upgrading etcd from {from} to {to} can fail: members that originally joined as learners may revert \
+                 to learners and be rejected by the cluster (kubeadm 1.29 and later adds members as learners)"
+            );
+            let help = format!(
+                "upgrade etcd to {MIN_ETCD_FOR_UPGRADE_TO_3_6} first, and set `cluster.etcd.version.from` to match"
+            );
+            ctx.problems.report(Problem::warning(code::VALUE, message, target_location).help(help));
+        }
+        if to.at_least(3, 7) && from < MIN_ETCD_FOR_UPGRADE_TO_3_7 {
+            let message = format!(
+                "upgrading etcd from {from} to {to} is not supported: every member must run {MIN_ETCD_FOR_UPGRADE_TO_3_7} or \
+                 later first"
+            );
+            let help = format!(
+                "upgrade etcd to {MIN_ETCD_FOR_UPGRADE_TO_3_7} first, and set `cluster.etcd.version.from` to match"
+            );
+            ctx.problems.report(Problem::warning(code::VALUE, message, target_location).help(help));
+        }
+    }
+}

@@ -1,0 +1,198 @@
+//! Forking of runs. A run is paused at the start of an upgrade phase or before a given time, and each clone continues
+//! with its own faults. A fork is byte-identical to a run that had the same fault from the start.
+
+use super::faults::{FixedFaultTimes, ScriptedChange};
+use super::simulation::{Finished, InternalError, Simulation, Watch};
+use crate::base::Time;
+use crate::fault::{FaultSpec, PlanUnit};
+use crate::scenario::Scenario;
+use crate::world::ids::AppId;
+use crate::world::messages::fact::{StepPhase, Unit};
+
+/// An upgrade phase that has just started for the first time on its node or node group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Begun {
+    /// The start time of the phase, at which the run is paused.
+    pub at: Time,
+    /// The node position or node group that started the phase. `None` for a surge node, which no fault trigger can
+    /// name.
+    pub unit: Option<PlanUnit>,
+    /// The phase that started.
+    pub phase: StepPhase,
+    /// Index of the phase among all upgrade phases of the run, in order of start time.
+    pub index: usize,
+}
+
+/// Why `Simulation::advance` paused the run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Held {
+    /// The run paused because the listed upgrade phases have just started.
+    Phases(Vec<Begun>),
+    /// The run paused because all events before the requested time have been processed.
+    Moment,
+    /// The run paused because the upgrade has ended, or a simulation limit was reached.
+    Ended,
+}
+
+impl Simulation {
+    /// Runs until an upgrade phase starts, all events before `until` are processed, or the upgrade ends.
+    ///
+    /// # Errors
+    /// If a simulator self-check fails.
+    pub fn advance(&mut self, scenario: &Scenario, until: Time) -> Result<Held, InternalError> {
+        loop {
+            let next = self.world.effects().queue.next_time().unwrap_or(Time::NEVER);
+            let over = next == Time::NEVER || next > Time::ZERO + scenario.spec.horizon;
+            if over || self.event_count >= scenario.limits.events || self.upgrade_end_before(next).is_some() {
+                return Ok(Held::Ended);
+            }
+            if next >= until {
+                return Ok(Held::Moment);
+            }
+            let before = self.statistics.steps.len();
+            self.process_next_event()?;
+            if self.statistics.steps.len() > before {
+                let begun = self.upgrade_phases_started_since(before);
+                if !begun.is_empty() {
+                    return Ok(Held::Phases(begun));
+                }
+            }
+        }
+    }
+
+    /// The upgrade phases from index `first_index` on, except those that repeat an earlier phase of the same node or
+    /// node group. A runbook's repeats are kept, without a unit, because each is a different command.
+    fn upgrade_phases_started_since(&self, first_index: usize) -> Vec<Begun> {
+        let steps = &self.statistics.steps;
+        let of = |step: &crate::observe::figures::StepSpan| (self.fault_trigger_unit_of(step.unit), step.phase);
+        let keeps_repeats = self.actors.runbook().is_some();
+        let begun = |index: usize| {
+            let (unit, phase) = of(&steps[index]);
+            let is_repeat =
+                unit.is_some() && steps[..index].iter().any(|earlier| earlier.phase == phase && of(earlier).0 == unit);
+            let unit = unit.filter(|_| !is_repeat);
+            (!is_repeat || keeps_repeats).then_some(Begun { at: steps[index].start, unit, phase, index })
+        };
+        (first_index..steps.len()).filter_map(begun).collect()
+    }
+
+    /// Converts a node or node group to the position by which fault triggers name it. `None` for a surge node.
+    fn fault_trigger_unit_of(&self, unit: Unit) -> Option<PlanUnit> {
+        let node = match unit {
+            Unit::Pool(pool) => return Some(PlanUnit::Pool(pool)),
+            Unit::Masters => return Some(PlanUnit::Masters),
+            Unit::Cluster => return Some(PlanUnit::Cluster),
+            Unit::Node(node) => &self.world.cloud().instances()[node],
+        };
+        match (node.master, node.pool) {
+            (Some(master), _) => Some(PlanUnit::Master(master)),
+            (None, Some(pool)) if node.slot < self.world.spec().pools[pool].count => {
+                Some(PlanUnit::Machine { pool, slot: node.slot })
+            }
+            (None, _) => None,
+        }
+    }
+
+    /// Runs until `reached` holds and returns `Some(true)`. Returns `Some(false)` if the upgrade ends or the simulated
+    /// time limit passes first, and `None` if the event limit is reached.
+    ///
+    /// # Errors
+    /// If a simulator self-check fails.
+    pub fn reach(
+        &mut self,
+        scenario: &Scenario,
+        reached: impl Fn(&Simulation) -> bool,
+    ) -> Result<Option<bool>, InternalError> {
+        loop {
+            if reached(self) {
+                return Ok(Some(true));
+            }
+            let next = self.world.effects().queue.next_time().unwrap_or(Time::NEVER);
+            if next == Time::NEVER
+                || next > Time::ZERO + scenario.spec.horizon
+                || self.upgrade_end_before(next).is_some()
+            {
+                return Ok(Some(false));
+            }
+            if self.event_count >= scenario.limits.events {
+                return Ok(None);
+            }
+            self.process_next_event()?;
+        }
+    }
+
+    /// Samples the future injection times of randomly recurring faults from another seed. All other random streams are
+    /// unchanged.
+    pub fn reseed_faults(&mut self, seed: u64) {
+        self.faults.reseed(seed, &mut self.world);
+    }
+
+    /// Sets predetermined injection times for randomly recurring faults early in the run. Call it before the run
+    /// starts.
+    pub(crate) fn set_fixed_fault_arrivals(&mut self, arrivals: FixedFaultTimes) {
+        self.faults.set_fixed_arrivals(arrivals, &mut self.world);
+    }
+
+    /// Schedules a change to the cluster at `at` that is not reported as a fault.
+    pub(crate) fn schedule_scripted_change(&mut self, at: Time, change: ScriptedChange) {
+        self.faults.schedule_scripted_change(at, change, &mut self.world);
+    }
+
+    /// The seed that the run started with.
+    pub const fn seed(&self) -> u64 {
+        self.seed
+    }
+
+    /// The lowest etcd failure tolerance so far. Negative if quorum was lost.
+    pub fn fewest_spare_members(&self) -> i64 {
+        self.statistics.quorum.margin_min
+    }
+
+    /// Whether any client is currently at risk of dropping requests.
+    pub fn is_exposed(&self) -> bool {
+        self.statistics.exposed.is_open()
+    }
+
+    /// The lowest number of Ready pods that a workload has had so far.
+    pub fn fewest_ready(&self, app: AppId) -> u32 {
+        self.statistics.apps[app].healthy_min
+    }
+
+    /// Adds a fault that fires at `at`, or on its own trigger if `at` is `None`.
+    pub fn add_fault(&mut self, fault: FaultSpec, at: Option<Time>) {
+        self.faults.add_fault(fault, at, &mut self.world);
+    }
+
+    /// The number of events scheduled so far. It determines the order of simultaneous events.
+    pub(crate) fn scheduled_event_count(&mut self) -> u64 {
+        self.world.effects().queue.pushed()
+    }
+
+    /// Adds a fault to a run that is paused just before `at`, ordered as if it had been added when
+    /// [`scheduled_event_count`](Simulation::scheduled_event_count) returned `scheduled_event_count`. Many faults can
+    /// thus share the run up to `at`.
+    pub(crate) fn add_backdated_fault(&mut self, scheduled_event_count: u64, fault: FaultSpec, at: Time) {
+        self.faults.add_backdated_fault(scheduled_event_count, fault, at, &mut self.world);
+    }
+
+    /// Clones a run that has not started, for a scenario that differs only in its simulated time limit.
+    pub(crate) fn with_time_limit_of(&self, scenario: &Scenario) -> Simulation {
+        let mut run = self.clone();
+        run.world.replace_spec_for_time_limit(scenario.spec.clone());
+        run
+    }
+
+    /// Runs to the end and returns the outcome.
+    ///
+    /// # Errors
+    /// If a simulator self-check fails, or [`Watch::stop`] is set.
+    pub fn complete(mut self, scenario: &Scenario, watch: Watch<'_>) -> Result<Finished, InternalError> {
+        let (ending, limit) = self.run_event_loop(scenario, watch)?;
+        self.finish(scenario, &ending, limit)
+    }
+
+    /// The current simulated time.
+    pub fn now(&self) -> Time {
+        self.world.now()
+    }
+}

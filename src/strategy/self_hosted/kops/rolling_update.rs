@@ -1,0 +1,322 @@
+//! A whole kOps upgrade: updates the launch templates, then rolls the control-plane instance groups one at a time, then
+//! the worker groups.
+//!
+//! Source: kops `pkg/instancegroups/rollingupdate.go`, `RollingUpdate`.
+
+use std::collections::BTreeMap;
+
+use super::group::InstanceGroupUpdate;
+use super::instance_update::{RollingUpdateError, SelectedInstance};
+use super::replacement::ReplacementNodeTracker;
+use super::settings::{GroupRoles, Settings};
+use crate::base::{Span, Time};
+use crate::strategy::actor::{Actor, NotYet, Orders, Poll, Wait};
+use crate::strategy::checks::validation::InstanceGroupKey;
+use crate::strategy::turn::{OrderNumbers, Turn};
+use crate::world::ids::{NodeId, PoolId};
+use crate::world::messages::command::{Answer, Command};
+use crate::world::messages::reported::{Instance, Reported};
+
+/// How long `kops reconcile cluster` waits for the API server before the rolling update. Source: kops
+/// `cmd/kops/reconcile_cluster.go`.
+const API_WAIT_TIMEOUT: Span = Span::mins(10);
+/// Polling interval while waiting for the API server. Source: kops `cmd/kops/validate_cluster.go`, `--interval`.
+pub(in crate::strategy) const API_POLL_INTERVAL: Span = Span::secs(10);
+
+/// The state machine of a kOps upgrade: `kops reconcile cluster`, or before 1.31 `kops update cluster` and then `kops
+/// rolling-update cluster`.
+#[derive(Clone, Debug)]
+pub(in crate::strategy) struct RollingUpdate {
+    settings: Settings,
+    /// The settings of instance groups that have their own `rollingUpdate`.
+    pool_settings: BTreeMap<PoolId, Settings>,
+    command_ids: OrderNumbers,
+    stage: RollingUpdateStage,
+    /// The remaining instance groups in order; the first is the current one.
+    remaining_groups: Vec<InstanceGroupUpdate>,
+    /// Whether the workers' launch templates and instance groups are still to be updated after the control plane.
+    workers_still_to_update: bool,
+    replacements: Vec<ReplacementNodeTracker>,
+    /// The cluster's change counter (`Reported::mark`) and the number of replacement instances at the last check. The
+    /// next check is skipped if neither has changed.
+    last_checked_counters: Option<(u64, usize)>,
+    /// Error messages of the instance groups whose update failed.
+    errors: Vec<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum RollingUpdateStage {
+    NotStarted,
+    /// The control-plane template has been updated; waiting for the API server to respond.
+    AwaitingApiServer {
+        since: Time,
+    },
+    Rolling,
+    Finished,
+}
+
+impl Actor for RollingUpdate {
+    fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
+        let mut numbers = self.command_ids;
+        let mut turn = Turn::new(seen, answers, orders, &mut numbers);
+        self.advance_update(&mut turn);
+        let wait = turn.wait;
+        self.command_ids = numbers;
+        wait
+    }
+
+    fn api_rate(&self) -> (u32, u32) {
+        self.settings.release.api_qps_and_burst
+    }
+
+    fn boxed_clone(&self) -> Box<dyn Actor> {
+        Box::new(self.clone())
+    }
+}
+
+impl RollingUpdate {
+    pub(super) fn new(settings: Settings) -> RollingUpdate {
+        let (groups, replacements, errors) = (Vec::new(), Vec::new(), Vec::new());
+        let (numbers, stage, nodes_follow) =
+            (OrderNumbers::default(), RollingUpdateStage::NotStarted, settings.uses_reconcile_command());
+        RollingUpdate {
+            settings,
+            pool_settings: BTreeMap::new(),
+            command_ids: numbers,
+            stage,
+            remaining_groups: groups,
+            workers_still_to_update: nodes_follow,
+            replacements,
+            last_checked_counters: None,
+            errors,
+        }
+    }
+
+    pub(super) fn with_pool_settings(self, pools: BTreeMap<PoolId, Settings>) -> RollingUpdate {
+        RollingUpdate { pool_settings: pools, ..self }
+    }
+
+    fn settings_of(&self, key: InstanceGroupKey) -> &Settings {
+        match key {
+            InstanceGroupKey::ControlPlane(_) => &self.settings,
+            InstanceGroupKey::Pool(pool) => self.pool_settings.get(&pool).unwrap_or(&self.settings),
+        }
+    }
+
+    /// Advances the update. Its result is left in `turn.orders.ended`.
+    pub(in crate::strategy) fn advance_update(&mut self, turn: &mut Turn<'_, '_>) {
+        let start = Time::ZERO + self.settings.start_delay;
+        if self.stage == RollingUpdateStage::NotStarted {
+            if turn.now() < start {
+                turn.until(start);
+                turn.blocked(NotYet::Pause);
+                return;
+            }
+            self.begin_rolling_update(turn);
+        }
+        if let RollingUpdateStage::AwaitingApiServer { since } = self.stage {
+            self.await_api_server(since, turn);
+        }
+        while self.stage == RollingUpdateStage::Rolling && self.advance_current_group(turn) {}
+        self.track_replacements(turn);
+        if self.stage == RollingUpdateStage::Rolling
+            && let Some(group) = self.remaining_groups.first_mut()
+        {
+            if self.replacements.len() > 1 {
+                turn.wait.polls.reserve(self.replacements.len() + 1);
+            }
+            group.register_wakeups(turn);
+            for replacement in &self.replacements {
+                replacement.register_wakeups(turn);
+            }
+        }
+    }
+
+    fn begin_rolling_update(&mut self, turn: &mut Turn<'_, '_>) {
+        turn.give(Command::SetTemplate { pool: None, version: turn.seen.goal.plane });
+        if self.workers_still_to_update {
+            self.stage = RollingUpdateStage::AwaitingApiServer { since: turn.now() };
+            return;
+        }
+        self.stage = RollingUpdateStage::Rolling;
+        update_worker_launch_templates(turn);
+        if turn.seen.api.is_err() && !self.settings.cloudonly {
+            self.finish(Err("kOps stopped because it cannot reach the API server".to_owned()), turn);
+            return;
+        }
+        self.list_groups_to_update(turn);
+    }
+
+    fn await_api_server(&mut self, since: Time, turn: &mut Turn<'_, '_>) {
+        let looks = Poll { phase: since, period: API_POLL_INTERVAL };
+        let due = looks.ticks_at(turn.now());
+        if turn.seen.api.is_ok() && due {
+            self.stage = RollingUpdateStage::Rolling;
+            self.list_groups_to_update(turn);
+        } else if due && turn.now() > since + API_WAIT_TIMEOUT {
+            self.finish(Err("waiting for kubernetes API to be served: wait time exceeded".to_owned()), turn);
+        } else {
+            turn.until(looks.after(turn.now()));
+            turn.blocked(NotYet::ApiSilent);
+        }
+    }
+
+    /// Lists the instance groups that need a rolling update and stores them in `groups`.
+    fn list_groups_to_update(&mut self, turn: &mut Turn<'_, '_>) {
+        let roles = if self.workers_still_to_update { GroupRoles::ControlPlane } else { self.settings.roles };
+        match groups_to_update(self, roles, turn.seen) {
+            Ok(groups) => self.remaining_groups = groups,
+            Err(unknown) => return self.finish(Err(format!("unknown instance group `{unknown}`")), turn),
+        }
+        let up_to_date = |(_, machine): (NodeId, &Instance)| {
+            let pool = machine.pool.filter(|pool| !turn.seen.spec.pools[*pool].upgrade);
+            !machine.running || pool.is_some() || machine.version == turn.seen.target(machine.pool)
+        };
+        if self.remaining_groups.is_empty() && turn.seen.instances().all(up_to_date) {
+            turn.remark("no rolling update needed: all nodes are up to date".to_owned());
+            self.workers_still_to_update = false;
+        }
+    }
+
+    /// Advances the current instance group. Returns whether it made progress.
+    fn advance_current_group(&mut self, turn: &mut Turn<'_, '_>) -> bool {
+        let Some(group) = self.remaining_groups.first_mut() else {
+            if std::mem::take(&mut self.workers_still_to_update) {
+                update_worker_launch_templates(turn);
+                self.list_groups_to_update(turn);
+                return true;
+            }
+            let failed = (!self.errors.is_empty()).then(|| self.errors.join("; "));
+            self.finish(failed.map_or(Ok(()), Err), turn);
+            return false;
+        };
+        let moved = group.advance_update(&self.settings, turn);
+        for node in group.take_removed_instances() {
+            self.replacements.push(ReplacementNodeTracker::start(node, turn));
+        }
+        let Some(result) = group.result().cloned() else { return moved };
+        let (name, control_plane) = (group.name().to_owned(), group.is_control_plane());
+        self.remaining_groups.remove(0);
+        if let Err(error) = result {
+            self.on_group_failed(&name, control_plane, &error, turn);
+        }
+        true
+    }
+
+    fn on_group_failed(
+        &mut self,
+        name: &str,
+        is_control_plane: bool,
+        error: &RollingUpdateError,
+        turn: &mut Turn<'_, '_>,
+    ) {
+        let release = self.settings.release;
+        let stops = if is_control_plane {
+            release.stops_on_control_plane_error
+        } else {
+            release.exits_on_timeout && error.stops_whole_update()
+        };
+        let text = format!("instance group {name}: {error}");
+        turn.remark(text.clone());
+        self.errors.push(text);
+        if stops {
+            self.finish(Err(self.errors.join("; ")), turn);
+        }
+    }
+
+    fn finish(&mut self, result: Result<(), String>, turn: &mut Turn<'_, '_>) {
+        self.stage = RollingUpdateStage::Finished;
+        self.remaining_groups.clear();
+        turn.orders.ended = Some(result);
+    }
+
+    fn track_replacements(&mut self, turn: &mut Turn<'_, '_>) {
+        let mark = turn.seen.mark.filter(|_| turn.seen.api.is_ok());
+        if mark.is_some_and(|mark| self.last_checked_counters == Some((mark, self.replacements.len()))) {
+            return;
+        }
+        for replacement in &mut self.replacements {
+            replacement.update_replacement_phase(turn);
+        }
+        self.replacements.retain(ReplacementNodeTracker::is_pending);
+        self.last_checked_counters = mark.map(|mark| (mark, self.replacements.len()));
+    }
+}
+
+/// Sets the launch templates of the upgraded worker pools to the target version.
+fn update_worker_launch_templates(turn: &mut Turn<'_, '_>) {
+    let version = turn.seen.goal.nodes;
+    for pool in turn.seen.spec.pools.ids().filter(|pool| turn.seen.spec.pools[*pool].upgrade) {
+        turn.give(Command::SetTemplate { pool: Some(pool), version });
+    }
+}
+
+/// Returns the instance groups with nodes to replace: the control plane first, then by name. Fails with the name of a
+/// requested group that does not exist.
+fn groups_to_update(
+    roll: &RollingUpdate,
+    roles: GroupRoles,
+    cluster_view: &Reported<'_>,
+) -> Result<Vec<InstanceGroupUpdate>, String> {
+    let mut keys: Vec<(bool, String, InstanceGroupKey)> = Vec::new();
+    for (_, machine) in cluster_view.instances().filter(|(_, machine)| machine.running) {
+        let Some(key) = InstanceGroupKey::for_instance(machine) else { continue };
+        let name = match key {
+            InstanceGroupKey::ControlPlane(_) => machine.label.clone(),
+            InstanceGroupKey::Pool(pool) => cluster_view.spec.pools[pool].name.clone(),
+        };
+        if !keys.iter().any(|(_, _, other)| *other == key) {
+            keys.push((matches!(key, InstanceGroupKey::Pool(_)), name, key));
+        }
+    }
+    let asked = &roll.settings.instance_groups;
+    if let Some(unknown) = asked.iter().find(|asked| !keys.iter().any(|(_, name, _)| name == *asked)) {
+        return Err(unknown.clone());
+    }
+    keys.retain(|(_, name, key)| {
+        is_group_selected(*key, roles, cluster_view) && (asked.is_empty() || asked.contains(name))
+    });
+    keys.sort();
+    Ok(keys
+        .into_iter()
+        .filter_map(|(_, name, key)| build_group_update_if_needed(key, name, roll.settings_of(key), cluster_view))
+        .collect())
+}
+
+fn is_group_selected(key: InstanceGroupKey, roles: GroupRoles, cluster_view: &Reported<'_>) -> bool {
+    let upgraded = |pool: PoolId| cluster_view.spec.pools[pool].upgrade;
+    match (key, roles) {
+        (InstanceGroupKey::ControlPlane(_), GroupRoles::All | GroupRoles::ControlPlane) => !cluster_view.workers_only,
+        (InstanceGroupKey::Pool(pool), GroupRoles::All | GroupRoles::Node) => upgraded(pool),
+        (InstanceGroupKey::ControlPlane(_), GroupRoles::Node)
+        | (InstanceGroupKey::Pool(_), GroupRoles::ControlPlane) => false,
+    }
+}
+
+/// Returns a group's rolling update, or `None` if no instance is outdated, detached by an earlier run or selected by
+/// `force`.
+fn build_group_update_if_needed(
+    key: InstanceGroupKey,
+    name: String,
+    settings: &Settings,
+    cluster_view: &Reported<'_>,
+) -> Option<InstanceGroupUpdate> {
+    let members = |detached| {
+        let of_group = move |(_, machine): &(NodeId, &Instance)| {
+            machine.running && machine.detached == detached && InstanceGroupKey::for_instance(machine) == Some(key)
+        };
+        cluster_view.instances().filter(of_group)
+    };
+    let size = members(false).count() + members(true).count();
+    let old = |(_, machine): &(NodeId, &Instance)| {
+        settings.force || machine.detached || machine.version != cluster_view.target(machine.pool)
+    };
+    let select = |(node, machine): (NodeId, &Instance)| SelectedInstance {
+        node,
+        node_name: machine.label.clone(),
+        has_node_object: cluster_view.node(node).is_some(),
+    };
+    let selected: Vec<SelectedInstance> = members(false).chain(members(true)).filter(old).map(select).collect();
+    let size = u32::try_from(size).unwrap_or(u32::MAX);
+    (!selected.is_empty()).then(|| InstanceGroupUpdate::new(key, name, selected, size, settings))
+}

@@ -1,0 +1,413 @@
+//! Connections between the etcd leader and its followers, and the effect of heartbeats, which are not scheduled as
+//! events.
+//!
+//! While a follower receives heartbeats, neither side has a timer scheduled. When the connection ends, the times of the
+//! last heartbeat and the last response are computed from the leader's ticks and the keyed random delays, and the
+//! timers start from those times.
+
+use super::delays::RaftMessageKind;
+use super::leader_state::ReplicationStreamState;
+use super::member::{Ask, Campaign, HardState, RaftRole};
+use super::{Etcd, EtcdEvent};
+use crate::base::Time;
+use crate::world::messages::effects::Ctx;
+
+/// Why a replication stream from the leader to a follower ends. Determines which in-flight messages are still
+/// delivered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum StreamCloseReason {
+    /// The leader stopped or stepped down. Messages that it already sent are still delivered.
+    LeaderGone,
+    /// The follower stopped. Responses that it already sent are still delivered.
+    FollowerDied,
+    /// The network link failed. All in-flight messages are lost.
+    LinkDown,
+    /// The follower moved to a newer term and accepts no more messages from this leader.
+    FollowerHasNewerTerm,
+}
+
+impl Etcd {
+    /// Returns whether this member is a follower whose election timer is being reset by a leader's heartbeats.
+    pub(super) fn receives_heartbeats(&self, member: usize) -> bool {
+        !self.members[member].is_leader() && self.leader_of(member).is_some()
+    }
+
+    /// Replays the election timeouts of isolated members up to the current time. Their campaigns reach no peer, so they
+    /// are not scheduled as events.
+    #[inline]
+    pub(super) fn replay_isolated_election_timeouts(&mut self, ctx: &mut Ctx<'_>) {
+        self.now = ctx.now;
+        if self.isolated_voters == 0 || self.simulates_every_tick {
+            return;
+        }
+        for member in 0..self.members.len() {
+            if self.isolated_voters & (1 << member) != 0 {
+                self.replay_campaigns_while_isolated(member, ctx);
+            }
+        }
+    }
+
+    #[inline(never)]
+    fn replay_campaigns_while_isolated(&mut self, member: usize, ctx: &Ctx<'_>) {
+        let settings = self.settings;
+        let me = &mut self.members[member];
+        while me.is_running() && !me.is_leader() && me.election_deadline(&settings) <= ctx.now {
+            let at = me.election_deadline(&settings);
+            me.reset_election_timer(at);
+            me.leader = None;
+            me.campaign = None;
+            if me.pre_vote {
+                me.role = RaftRole::PreCandidate;
+            } else {
+                me.role = RaftRole::Candidate;
+                let hard = HardState { term: me.hard_state.term + 1, vote: Some(member as u8) };
+                me.persist_hard_state(hard, member, at, &settings, ctx);
+                me.resample_election_timeout(member, &settings, ctx);
+                let (term, tip) = (me.hard_state.term, me.log.last_term_and_index(at));
+                me.campaign = Some(Campaign {
+                    vote_kind: Ask::Vote,
+                    term,
+                    last_log_entry: tip,
+                    granted: 1 << member,
+                    refused: 0,
+                });
+            }
+        }
+    }
+
+    /// If a reconnected candidate is still persisting its own vote, schedules its vote requests for when that write
+    /// completes.
+    fn resume_vote_requests(&self, member: usize, ctx: &mut Ctx<'_>) {
+        let me = &self.members[member];
+        let saved = me.hard_state_writes.last().map_or(ctx.now, |(_, durable)| *durable);
+        if me.is_running() && me.role == RaftRole::Candidate && saved > ctx.now {
+            self.schedule_at(saved, EtcdEvent::Voted { member: member as u8, term: me.hard_state.term }, ctx);
+        }
+    }
+
+    /// Cancels a member's election timer, and schedules a new one if the member is a running, non-isolated voter that
+    /// has no leader.
+    pub(super) fn reschedule_election_timer(&mut self, member: usize, ctx: &mut Ctx<'_>) {
+        if self.simulates_every_tick {
+            return;
+        }
+        self.members[member].timer_generation += 1;
+        let me = &self.members[member];
+        let still = !me.is_running() || me.is_leader() || !self.config_known_to(member).is_voter(member);
+        if still || self.receives_heartbeats(member) || self.isolated_voters & (1 << member) != 0 {
+            return;
+        }
+        let event = EtcdEvent::Campaign { member: member as u8, alarm: me.timer_generation };
+        self.schedule_at(me.election_deadline(&self.settings), event, ctx);
+    }
+
+    /// Recomputes which members are isolated and reschedules all election and commit timers. Call it after a process,
+    /// link or membership change.
+    pub(super) fn refresh_connectivity(&mut self, ctx: &mut Ctx<'_>) {
+        let lonely = |member: &usize| {
+            let votes = self.members[*member].is_running() && self.config_known_to(*member).is_voter(*member);
+            votes && self.quorum_size(*member) > 1 && self.reachable_voter_count(*member) == 1
+        };
+        let alone = (0..self.members.len()).filter(lonely).fold(0, |set, member| set | 1 << member);
+        let joined = std::mem::replace(&mut self.isolated_voters, alone) & !alone;
+        for member in 0..self.members.len() {
+            if self.members[member].is_leader() {
+                self.reschedule_leader_timers(member, ctx);
+            } else {
+                self.reschedule_election_timer(member, ctx);
+            }
+            self.schedule_election_fast_forward(member, ctx);
+            if joined & (1 << member) != 0 && !self.simulates_every_tick {
+                self.resume_vote_requests(member, ctx);
+            }
+        }
+    }
+
+    /// Opens a replication stream from the leader to member `follower`, if they are connected. The first message is
+    /// sent immediately if `send_immediately` is set (for a new leader), and otherwise with the next heartbeat.
+    pub(super) fn open_replication_stream(
+        &mut self,
+        leader: usize,
+        follower: usize,
+        send_immediately: bool,
+        ctx: &mut Ctx<'_>,
+    ) {
+        if leader == follower || !self.members[leader].is_leader() || !self.are_connected(leader, follower) {
+            return;
+        }
+        if !self.config_known_to(leader).contains(follower) {
+            return;
+        }
+        let tick = self.settings.tick_interval;
+        let me = &mut self.members[leader];
+        let (term, phase) = (me.hard_state.term, me.first_tick_at);
+        let Some(leading) = me
+            .leader_state
+            .as_mut()
+            .filter(|leading| leading.streams[follower].state == ReplicationStreamState::Disconnected)
+        else {
+            return;
+        };
+        leading.streams[follower].state = ReplicationStreamState::Probing;
+        leading.streams[follower].opened_at = ctx.now;
+        let sent = if send_immediately { ctx.now } else { ctx.now.next_tick(phase, tick) };
+        let round = sent.since(phase).as_nanos() / tick.as_nanos();
+        let delay =
+            self.settings.network_delay(ctx, leader, follower, RaftMessageKind::Probe, (u64::from(term) << 32) + round);
+        self.schedule_at(sent + delay, EtcdEvent::Probed { from: leader as u8, to: follower as u8, term }, ctx);
+    }
+
+    /// Opens every replication stream to or from a member that has just started or reconnected.
+    pub(super) fn open_replication_streams_of(&mut self, member: usize, ctx: &mut Ctx<'_>) {
+        for other in 0..self.members.len() {
+            self.open_replication_stream(other, member, false, ctx);
+            self.open_replication_stream(member, other, false, ctx);
+        }
+    }
+
+    /// Closes a replication stream. Computes the times of the last heartbeat and response, and drops in-flight messages
+    /// according to `close_reason`.
+    pub(super) fn close_replication_stream(
+        &mut self,
+        leader: usize,
+        follower: usize,
+        close_reason: StreamCloseReason,
+        ctx: &mut Ctx<'_>,
+    ) {
+        let now = ctx.now;
+        let Some(leading) = &self.members[leader].leader_state else { return };
+        if leading.streams[follower].state == ReplicationStreamState::Disconnected {
+            return;
+        }
+        if leading.streams[follower].delivers_heartbeats() && !self.simulates_every_tick {
+            let heard = self.last_leader_contact(leader, follower, close_reason, ctx);
+            let active = self.last_follower_response(leader, follower, close_reason, ctx);
+            self.members[follower].reset_election_timer(heard);
+            if let Some(leading) = &mut self.members[leader].leader_state {
+                leading.streams[follower].last_response_at = active;
+            }
+        }
+        let sent = self.members[leader].log.received_index(now);
+        let log = &mut self.members[follower].log;
+        match close_reason {
+            StreamCloseReason::LeaderGone => log.truncate(log.last_index().min(sent.max(log.received_index(now)))),
+            StreamCloseReason::LinkDown | StreamCloseReason::FollowerHasNewerTerm => {
+                log.truncate(log.received_index(now))
+            }
+            StreamCloseReason::FollowerDied => {}
+        }
+        if let Some(leading) = &mut self.members[leader].leader_state {
+            let stream = &mut leading.streams[follower];
+            stream.state = ReplicationStreamState::Disconnected;
+            stream.acks.retain(|ack| match close_reason {
+                StreamCloseReason::LinkDown => ack.arrives_at <= now,
+                StreamCloseReason::FollowerDied
+                | StreamCloseReason::FollowerHasNewerTerm
+                | StreamCloseReason::LeaderGone => ack.durable_at <= now,
+            });
+        }
+    }
+
+    /// Returns when follower `follower` last receives a heartbeat or log entry on a stream that is closing.
+    fn last_leader_contact(
+        &self,
+        leader: usize,
+        follower: usize,
+        close_reason: StreamCloseReason,
+        ctx: &Ctx<'_>,
+    ) -> Time {
+        let on_wire_counts = close_reason == StreamCloseReason::LeaderGone;
+        let limit = if on_wire_counts { Time::NEVER } else { ctx.now };
+        let beat = self.find_last_heartbeat(leader, follower, ctx, |sent, tick| {
+            let arrives = sent + self.settings.network_delay(ctx, leader, follower, RaftMessageKind::Heartbeat, tick);
+            (arrives <= limit).then_some(arrives)
+        });
+        // Count only the entries sent by now, which are those that have arrived in the leader's own log.
+        let sent = self.members[leader].log.received_index(ctx.now);
+        let mut log = self.members[follower].log.clone();
+        if on_wire_counts {
+            log.truncate(sent);
+        }
+        beat.max(log.last_entry_arrival_time(limit))
+    }
+
+    /// Returns when the leader last receives a heartbeat response or acknowledgement from follower `follower` on a
+    /// stream that is closing.
+    fn last_follower_response(
+        &self,
+        leader: usize,
+        follower: usize,
+        close_reason: StreamCloseReason,
+        ctx: &Ctx<'_>,
+    ) -> Time {
+        let answer = self.find_last_heartbeat(leader, follower, ctx, |sent, tick| {
+            let arrives = sent + self.settings.network_delay(ctx, leader, follower, RaftMessageKind::Heartbeat, tick);
+            let answered =
+                arrives + self.settings.network_delay(ctx, follower, leader, RaftMessageKind::HeartbeatAck, tick);
+            let counts = match close_reason {
+                StreamCloseReason::LinkDown | StreamCloseReason::LeaderGone => answered <= ctx.now,
+                StreamCloseReason::FollowerDied | StreamCloseReason::FollowerHasNewerTerm => arrives <= ctx.now,
+            };
+            counts.then_some(answered)
+        });
+        let Some(leading) = &self.members[leader].leader_state else { return answer };
+        let stream = &leading.streams[follower];
+        let acked = match close_reason {
+            StreamCloseReason::LinkDown | StreamCloseReason::LeaderGone => stream.last_ack_time(ctx.now),
+            StreamCloseReason::FollowerDied | StreamCloseReason::FollowerHasNewerTerm => {
+                stream.acks.iter().rev().find(|ack| ack.durable_at <= ctx.now).map_or(Time::ZERO, |ack| ack.arrives_at)
+            }
+        };
+        stream.last_response_at.max(answer).max(acked)
+    }
+
+    /// Searches an open stream's heartbeats from newest to oldest, calling `accept_heartbeat` with the send time and
+    /// tick number. Returns the first `Some` result, or `Time::ZERO` if there is none.
+    fn find_last_heartbeat(
+        &self,
+        leader: usize,
+        follower: usize,
+        ctx: &Ctx<'_>,
+        accept_heartbeat: impl Fn(Time, u64) -> Option<Time>,
+    ) -> Time {
+        let (phase, tick) = (self.members[leader].first_tick_at, self.settings.tick_interval);
+        let Some(leading) = &self.members[leader].leader_state else { return Time::ZERO };
+        let accepted = leading.streams[follower].accepted_at;
+        let mut sent = ctx.now.last_tick(phase, tick);
+        while let Some(at) = sent.filter(|at| *at > accepted) {
+            if let Some(found) = accept_heartbeat(at, at.since(phase).as_nanos() / tick.as_nanos()) {
+                return found;
+            }
+            sent = (at > phase).then(|| at - tick);
+        }
+        Time::ZERO
+    }
+
+    /// Closes the streams from leaders of older terms to a member that is moving to `term`. Each such leader learns of
+    /// the new term through its next heartbeat.
+    pub(super) fn close_older_term_streams(&mut self, member: usize, term: u32, ctx: &mut Ctx<'_>) {
+        for leader in 0..self.members.len() {
+            let older = self.members[leader].is_leader() && self.members[leader].hard_state.term < term;
+            if leader != member && older {
+                self.close_replication_stream(leader, member, StreamCloseReason::FollowerHasNewerTerm, ctx);
+                self.open_replication_stream(leader, member, false, ctx);
+                self.reschedule_leader_timers(leader, ctx);
+            }
+        }
+    }
+
+    /// Makes a leader step down, closes its replication streams and starts its followers' election timers.
+    pub(super) fn step_down(&mut self, member: usize, ctx: &mut Ctx<'_>) {
+        if !self.members[member].is_leader() {
+            return;
+        }
+        for to in 0..self.members.len() {
+            self.close_replication_stream(member, to, StreamCloseReason::LeaderGone, ctx);
+        }
+        let me = &mut self.members[member];
+        me.log.truncate(me.log.received_index(ctx.now));
+        me.leader_state = None;
+        me.role = RaftRole::Follower;
+        me.leader = None;
+        for to in 0..self.members.len() {
+            if to != member {
+                self.reschedule_election_timer(to, ctx);
+            }
+        }
+        self.schedule_all_write_timeouts(ctx);
+    }
+
+    /// Connects (`linked`) or disconnects the member's node from the network, opening or closing its replication
+    /// streams.
+    pub(super) fn set_network_link(&mut self, member: usize, linked: bool, ctx: &mut Ctx<'_>) {
+        if self.members.get(member).is_none_or(|me| me.network_up == linked) {
+            return;
+        }
+        if linked {
+            self.members[member].network_up = true;
+            self.members[member].reachable_since = ctx.now;
+            self.open_replication_streams_of(member, ctx);
+        } else {
+            for other in 0..self.members.len() {
+                self.close_replication_stream(other, member, StreamCloseReason::LinkDown, ctx);
+                self.close_replication_stream(member, other, StreamCloseReason::LinkDown, ctx);
+            }
+            self.members[member].network_up = false;
+            self.schedule_all_write_timeouts(ctx);
+        }
+        self.refresh_connectivity(ctx);
+    }
+
+    /// Returns the time of the leader's next quorum check (Raft's CheckQuorum).
+    fn next_quorum_check(&self, leader: usize, ctx: &Ctx<'_>) -> Option<Time> {
+        let me = &self.members[leader];
+        let leading = me.leader_state.as_ref()?;
+        let round = self.settings.duration_of_ticks(self.settings.election_ticks);
+        let left = self.settings.election_ticks.saturating_sub(leading.ticks_elapsed_at_election).max(1);
+        let first = me.nth_tick_after(leading.elected_at, left, self.settings.tick_interval);
+        let at = (ctx.now + crate::base::Span::nanos(1)).next_tick(first, round);
+        Some(at)
+    }
+
+    /// Reschedules the leader's timers: its next commit and, if it may have lost quorum, its next quorum check.
+    pub(super) fn reschedule_leader_timers(&mut self, leader: usize, ctx: &mut Ctx<'_>) {
+        if self.simulates_every_tick {
+            return;
+        }
+        let next = self.next_quorum_check(leader, ctx);
+        let doubtful = self.following_voter_count(leader) < self.quorum_size(leader);
+        let Some(leading) = &self.members[leader].leader_state else { return };
+        let armed = leading.quorum_check_scheduled;
+        if let Some(leading) = &mut self.members[leader].leader_state {
+            leading.timer_generation += 1;
+            leading.next_commit = None;
+            leading.quorum_check_scheduled = doubtful || armed;
+            let alarm = leading.timer_generation;
+            if let (true, Some(at)) = (leading.quorum_check_scheduled, next) {
+                self.schedule_at(at, EtcdEvent::Check { member: leader as u8, alarm }, ctx);
+            }
+        }
+        self.schedule_commit(leader, ctx);
+    }
+
+    /// Handles the leader's timer for checking that a quorum has responded since the last check. Source: etcd
+    /// `raft.go`, `MsgCheckQuorum`.
+    pub(super) fn on_quorum_check_timer(&mut self, leader: usize, timer_generation: u32, ctx: &mut Ctx<'_>) {
+        let Some(leading) = &mut self.members[leader].leader_state else { return };
+        if leading.timer_generation != timer_generation || self.simulates_every_tick {
+            return;
+        }
+        leading.quorum_check_scheduled = false;
+        self.check_quorum(leader, ctx);
+        self.reschedule_leader_timers(leader, ctx);
+    }
+
+    /// Makes the leader step down unless a quorum, including itself, was active during the last election timeout.
+    pub(super) fn check_quorum(&mut self, leader: usize, ctx: &mut Ctx<'_>) {
+        let Some(leading) = &self.members[leader].leader_state else { return };
+        let round = self.settings.duration_of_ticks(self.settings.election_ticks);
+        let since = ctx.now - round;
+        let config = self.config_known_to(leader);
+        let active = |(member, stream): &(usize, &super::leader_state::ReplicationStream)| {
+            let answered = stream.last_response_at <= ctx.now;
+            let lately =
+                stream.last_response_at > since || (!self.simulates_every_tick && stream.delivers_heartbeats());
+            config.is_voter(*member) && answered && lately
+        };
+        let own = usize::from(config.is_voter(leader));
+        let count = leading.streams.iter().enumerate().filter(active).count() + own;
+        if count < self.quorum_size(leader) {
+            let term = self.members[leader].hard_state.term;
+            self.become_follower(leader, term, None, ctx);
+        }
+    }
+
+    /// Handles a leadership transfer message: follower `to` starts an election immediately.
+    pub(super) fn on_leadership_transfer(&mut self, to: usize, term: u32, ctx: &mut Ctx<'_>) {
+        let me = &self.members[to];
+        let votes = self.config_known_to(to).is_voter(to) && !me.removed;
+        if votes && me.is_running() && me.network_up && me.hard_state.term == term && me.role == RaftRole::Follower {
+            self.campaign(to, Ask::HandOver, ctx);
+        }
+    }
+}

@@ -1,0 +1,231 @@
+//! Starting and stopping etcd member processes.
+//!
+//! On SIGTERM, etcd first closes its client servers, waiting for in-flight requests and open streams. While an API
+//! server has watches open, this takes the full request timeout. Only then does a leader transfer leadership, and
+//! finally the process exits. Source: etcd `server/embed/etcd.go`, `Close` and `stopServers` (gRPC `GracefulStop`
+//! within the request timeout, etcd PR 8267); `server/etcdserver/server.go`, `TransferLeadership`, `adjustTicks`.
+
+use super::delays::{
+    PEER_CLOSE_TIME, PEER_POLL_INTERVAL, PEER_POLL_TIMEOUT, RaftMessageKind, TRANSFER_POLL_INTERVAL,
+    member_rng_stream_name,
+};
+use super::leader_state::{ReplicationStream, ReplicationStreamState};
+use super::member::ProcessState;
+use super::{Etcd, EtcdEvent, EtcdNotice, StreamCloseReason};
+use crate::base::{Span, Time, Version};
+use crate::world::behaviour::etcd_pre_vote;
+use crate::world::ids::MasterId;
+use crate::world::messages::effects::{Ctx, Notice};
+use crate::world::messages::fact::Fact;
+use crate::world::purpose::Purpose;
+
+impl Etcd {
+    /// Handles SIGTERM: the member stops accepting requests and starts waiting for its clients to disconnect.
+    pub(super) fn on_sigterm(&mut self, member: usize, ctx: &mut Ctx<'_>) {
+        let drain = self.settings.client_drain_timeout();
+        let Some(me) = self.members.get_mut(member).filter(|me| me.process == ProcessState::Up) else { return };
+        me.process = ProcessState::Draining;
+        let start = me.start_count;
+        self.schedule_after(drain, EtcdEvent::Drained { member: member as u8, start }, ctx);
+    }
+
+    /// Continues the shutdown of each terminating member that has no watches or in-flight requests left.
+    pub(super) fn finish_idle_client_drains(&mut self, ctx: &mut Ctx<'_>) {
+        for member in 0..self.members.len() {
+            let me = &self.members[member];
+            if me.process == ProcessState::Draining && !me.has_open_watches && !self.has_pending_writes(member) {
+                self.finish_client_drain(member, me.start_count, ctx);
+            }
+        }
+    }
+
+    fn is_shutting_down(&self, member: usize, start_count: u32) -> bool {
+        self.members[member].process == ProcessState::Exiting && self.members[member].start_count == start_count
+    }
+
+    /// Closes a terminating member's remaining client streams. A leader then transfers leadership to its
+    /// longest-connected follower.
+    pub(super) fn finish_client_drain(&mut self, member: usize, start_count: u32, ctx: &mut Ctx<'_>) {
+        let me = &mut self.members[member];
+        if me.process != ProcessState::Draining || me.start_count != start_count {
+            return;
+        }
+        me.process = ProcessState::Exiting;
+        self.reset_client_connections(member, ctx);
+        let event = match self.begin_leader_transfer(member, None, ctx) {
+            true => (TRANSFER_POLL_INTERVAL, EtcdEvent::Leaving { member: member as u8, start: start_count, polls: 1 }),
+            false => (PEER_CLOSE_TIME, EtcdEvent::Exit { member: member as u8, start: start_count }),
+        };
+        self.schedule_after(event.0, event.1, ctx);
+    }
+
+    /// Starts a leadership transfer to `preferred_successor`, or by default to the longest-connected follower, and
+    /// returns whether it started. The leader drops new proposals, and tells the target to campaign once the target has
+    /// the whole log.
+    fn begin_leader_transfer(&mut self, member: usize, preferred_successor: Option<usize>, ctx: &mut Ctx<'_>) -> bool {
+        let config = self.config_known_to(member);
+        let me = &mut self.members[member];
+        let (term, last) = (me.hard_state.term, me.log.last_index());
+        let Some(leading) = &mut me.leader_state else { return false };
+        let may = |to: usize| {
+            config.is_voter(to) && preferred_successor.is_none_or(|preferred_successor| preferred_successor == to)
+        };
+        let flowing = |(to, stream): &(usize, &ReplicationStream)| {
+            stream.state == ReplicationStreamState::Replicating && may(*to)
+        };
+        let followers = leading.streams.iter().enumerate().filter(flowing);
+        let Some((to, stream)) = followers.min_by_key(|(_, stream)| stream.opened_at) else { return false };
+        let ready = stream.ack_arrival(last).max(leading.last_proposal_arrives_at).max(ctx.now);
+        if ready == Time::NEVER {
+            return false;
+        }
+        leading.transfer_target = Some(to as u8);
+        let delay = self.settings.network_delay(ctx, member, to, RaftMessageKind::LeadershipTransfer, u64::from(term));
+        self.schedule_at(ready + delay, EtcdEvent::HandOver { to: to as u8, term }, ctx);
+        true
+    }
+
+    /// Polls whether a terminating leader's leadership transfer has completed, and schedules the exit if so. Raft
+    /// aborts the transfer after one election timeout, and the process stops waiting after the request timeout.
+    pub(super) fn poll_leader_transfer(&mut self, member: usize, start_count: u32, polls: u8, ctx: &mut Ctx<'_>) {
+        if !self.is_shutting_down(member, start_count) {
+            return;
+        }
+        let limit = self.settings.request_timeout();
+        let waited = TRANSFER_POLL_INTERVAL * u64::from(polls);
+        let patience = self.settings.duration_of_ticks(self.settings.election_ticks);
+        let me = &mut self.members[member];
+        if let Some(leading) = me.leader_state.as_mut().filter(|_| waited >= patience) {
+            leading.transfer_target = None;
+        }
+        let done = (!me.is_leader() && me.leader.is_some()) || waited >= limit || polls == u8::MAX;
+        if done {
+            self.schedule_after(PEER_CLOSE_TIME, EtcdEvent::Exit { member: member as u8, start: start_count }, ctx);
+        } else {
+            let next = EtcdEvent::Leaving { member: member as u8, start: start_count, polls: polls + 1 };
+            self.schedule_after(TRANSFER_POLL_INTERVAL, next, ctx);
+        }
+    }
+
+    /// Transfers leadership on an operator's request, to `to` or by default to the longest-connected follower. Raft
+    /// aborts a transfer that takes longer than one election timeout. Source: etcd `raft/raft.go`,
+    /// `abortLeaderTransfer`.
+    pub fn move_leader(&mut self, from: MasterId, to: Option<MasterId>, ctx: &mut Ctx<'_>) {
+        self.replay_isolated_election_timeouts(ctx);
+        let member = from.0 as usize;
+        let up = self.members.get(member).is_some_and(|me| me.process == ProcessState::Up && me.is_leader());
+        if up && self.begin_leader_transfer(member, to.map(|to| to.0 as usize), ctx) {
+            let patience = self.settings.duration_of_ticks(self.settings.election_ticks);
+            let event = EtcdEvent::TransferLate { member: member as u8, term: self.members[member].hard_state.term };
+            self.schedule_after(patience, event, ctx);
+        }
+        self.report_status_changes(ctx);
+    }
+
+    /// Aborts an operator-requested leadership transfer that has timed out.
+    pub(super) fn on_transfer_timeout(&mut self, member: usize, term: u32) {
+        let me = &mut self.members[member];
+        if me.process == ProcessState::Up
+            && me.hard_state.term == term
+            && let Some(leading) = me.leader_state.as_mut()
+        {
+            leading.transfer_target = None;
+        }
+    }
+
+    /// Stops a terminating member's process at the end of its graceful shutdown.
+    pub(super) fn finish_shutdown(&mut self, member: usize, start_count: u32, ctx: &mut Ctx<'_>) {
+        if self.is_shutting_down(member, start_count) {
+            self.kill(member, ctx);
+        }
+    }
+
+    /// Stops the member's process immediately. Only state that is already on disk survives.
+    pub(super) fn kill(&mut self, member: usize, ctx: &mut Ctx<'_>) {
+        if self.members.get(member).is_none_or(|me| !me.is_running()) {
+            return;
+        }
+        self.step_down(member, ctx);
+        for leader in 0..self.members.len() {
+            self.close_replication_stream(leader, member, StreamCloseReason::FollowerDied, ctx);
+        }
+        self.members[member].crash(ctx.now);
+        self.reset_client_connections(member, ctx);
+        self.schedule_all_write_timeouts(ctx);
+        ctx.note(Fact::MemberStopped { member: MasterId(member as u32) });
+        ctx.notify(Notice::Etcd(EtcdNotice::Stopped(MasterId(member as u32))));
+        self.refresh_connectivity(ctx);
+    }
+
+    /// Starts the member's process with its existing data, as a follower with no known leader. The start fails if the
+    /// data is corrupt or the cluster does not admit the member.
+    pub(super) fn start_process(&mut self, member: usize, version: Version, ctx: &mut Ctx<'_>) {
+        if member >= self.members.len() {
+            return;
+        }
+        self.kill(member, ctx);
+        if self.detect_corruption(member, version, ctx) {
+            return;
+        }
+        if !self.may_start(member, version) {
+            let cluster = self.cluster_version();
+            return ctx.note(Fact::MemberRefused { member: MasterId(member as u32), version, cluster });
+        }
+        let settings = self.settings;
+        let single = self.latest_config().voter_count() == 1;
+        let me = &mut self.members[member];
+        me.process = ProcessState::Up;
+        me.start_count += 1;
+        let mut phase = ctx.draw(Purpose::Phase, member_rng_stream_name(member), u64::from(me.start_count));
+        me.first_tick_at = ctx.now + phase.span_below(settings.tick_interval);
+        me.pre_vote = settings.pre_vote.unwrap_or_else(|| etcd_pre_vote(version));
+        me.started_at = ctx.now;
+        me.election_timer_reset_at = ctx.now;
+        (me.version, me.has_ever_started, me.reachable_since) = (version, true, ctx.now);
+        me.fast_forward_handled = single;
+        // A single-member cluster has no peers to wait for, so its election timer is fast-forwarded by the election
+        // timeout minus one tick.
+        me.fast_forwarded_ticks = if single { settings.election_ticks - 1 } else { 0 };
+        me.fast_forwarded_at = ctx.now;
+        me.election_elapsed_ticks = me.fast_forwarded_ticks;
+        me.resample_election_timeout(member, &settings, ctx);
+        ctx.note(Fact::MemberStarted { member: MasterId(member as u32) });
+        self.update_cluster_version();
+        self.open_replication_streams_of(member, ctx);
+        self.refresh_connectivity(ctx);
+        self.schedule_tick(member, ctx);
+    }
+
+    /// Schedules the fast-forward of a newly started member's election timer for its next poll, once it has two active
+    /// peers.
+    pub(super) fn schedule_election_fast_forward(&mut self, member: usize, ctx: &mut Ctx<'_>) {
+        let reach = self.reachable_voter_count(member);
+        let me = &mut self.members[member];
+        let age = ctx.now.since(me.started_at);
+        if me.fast_forward_handled || !me.is_running() || reach < 3 || age >= PEER_POLL_TIMEOUT {
+            return;
+        }
+        me.fast_forward_handled = true;
+        let look = (ctx.now + Span::nanos(1)).next_tick(me.started_at, PEER_POLL_INTERVAL);
+        let event = EtcdEvent::Advance { member: member as u8, start: me.start_count };
+        self.schedule_at(look, event, ctx);
+    }
+
+    /// Fast-forwards a newly started member's election timer, leaving at most two ticks plus the random part of the
+    /// timeout.
+    pub(super) fn fast_forward_election_timer(&mut self, member: usize, start_count: u32, ctx: &mut Ctx<'_>) {
+        let ticks = self.settings.election_ticks.saturating_sub(2);
+        let me = &mut self.members[member];
+        if me.start_count != start_count || !me.is_running() || me.is_leader() {
+            return;
+        }
+        // If the member has a leader, the next heartbeat resets the timer and undoes this fast-forward.
+        me.fast_forwarded_ticks += ticks;
+        me.fast_forwarded_at = ctx.now;
+        me.election_elapsed_ticks += ticks;
+        if self.simulates_every_tick && me.election_elapsed_ticks >= me.election_timeout_ticks {
+            self.start_election(member, ctx);
+        }
+        self.reschedule_election_timer(member, ctx);
+    }
+}

@@ -1,0 +1,58 @@
+//! Compares the normal mode with eager mode, which schedules every tick, heartbeat, append and acknowledgement as an
+//! event.
+
+use proptest::prelude::*;
+
+use super::script::{ActionScript, any_config, any_membership_script, any_script};
+use super::*;
+
+/// Runs a script and returns all emitted notices and trace events, sorted by time and then by text, and the number of
+/// events processed.
+fn run_and_record_outputs(setup: HarnessConfig, seed: u64, script: &ActionScript) -> (Vec<(Time, String)>, u64) {
+    let mut lab = setup.build(seed);
+    lab.run_script(script);
+    let notices = lab.notices.iter().map(|(at, notice)| (*at, format!("{notice:?}")));
+    let facts = lab.trace_events.iter().map(|(at, fact)| (*at, format!("{fact:?}")));
+    let mut seen: Vec<_> = notices.chain(facts).collect();
+    seen.sort();
+    (seen, lab.processed_events)
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig {
+        cases: scaled_proptest_case_count(300), failure_persistence: None, ..ProptestConfig::default()
+    })]
+
+    // Simulating every Raft message (eager mode) must agree with the normal mode to the nanosecond: on leaders and
+    // terms, on when members stop and resume serving, and on the outcome of every write.
+    #[test]
+    fn simulating_every_raft_message_gives_the_same_results_under_faults((setup, seed) in any_config(), script in any_script(40)) {
+        assert_eager_mode_gives_same_results(setup, seed, &script)?;
+    }
+
+    #[test]
+    fn simulating_every_raft_message_gives_the_same_results_as_members_change(
+        (setup, seed) in any_config(), script in any_membership_script(40)
+    ) {
+        assert_eager_mode_gives_same_results(setup, seed, &script)?;
+    }
+}
+
+fn assert_eager_mode_gives_same_results(
+    setup: HarnessConfig,
+    seed: u64,
+    script: &ActionScript,
+) -> Result<(), TestCaseError> {
+    let (usual, events) = run_and_record_outputs(setup, seed, script);
+    let (eager, eager_events) =
+        run_and_record_outputs(HarnessConfig { simulates_every_tick: true, ..setup }, seed, script);
+    let apart = usual.iter().zip(&eager).position(|(a, b)| a != b);
+    if let Some(at) = apart {
+        let (before, end) = (at.saturating_sub(8), |len: usize| len.min(at + 3));
+        let (first, second) = (&usual[before..end(usual.len())], &eager[at..end(eager.len())]);
+        prop_assert!(false, "usual: {first:?}, eager from {}: {second:?}", first.len().min(at - before));
+    }
+    prop_assert_eq!(usual.len(), eager.len());
+    prop_assert!(events < eager_events);
+    Ok(())
+}

@@ -1,0 +1,79 @@
+//! The scheduler's view of a node: its allocatable resources and the resources requested on it.
+
+use super::unschedulable::Filter;
+use crate::world::ids::{AppId, ZoneId};
+use crate::world::spec::{AppSpec, Capacity, ClusterLayout, NodeLocation, Spec};
+
+/// A node's identity and allocatable resources, which never change.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct StaticNodeInfo {
+    pub(super) location: NodeLocation,
+    pub(super) capacity: Capacity,
+}
+
+/// The resources requested on a node, and the last observed state of its Node object.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct CachedNode {
+    pub(super) zone: ZoneId,
+    pub(super) requested_cpu: u32,
+    pub(super) requested_memory: u32,
+    pub(super) pod_count: u32,
+    pub(super) exists: bool,
+    pub(super) cordoned: bool,
+    pub(super) tainted: bool,
+    pub(super) prefer_no_schedule: bool,
+}
+
+impl CachedNode {
+    /// Creates the empty record of an instance whose Node object has not been observed yet.
+    pub(super) fn empty_in(zone: ZoneId) -> CachedNode {
+        let (exists, cordoned, tainted, avoided) = (false, false, false, false);
+        CachedNode {
+            zone,
+            requested_cpu: 0,
+            requested_memory: 0,
+            pod_count: 0,
+            exists,
+            cordoned,
+            tainted,
+            prefer_no_schedule: avoided,
+        }
+    }
+}
+
+/// The filter by which a node's cordon, taints or labels exclude a workload's pods.
+#[inline]
+pub(super) fn cordon_taint_or_label_filter(
+    spec: &Spec,
+    layout: &ClusterLayout,
+    app: AppId,
+    cached_node: &CachedNode,
+    node_info: &StaticNodeInfo,
+) -> Option<Filter> {
+    if cached_node.cordoned && !layout.workload_layout(app).tolerates_cordon {
+        return Some(Filter::Cordoned);
+    }
+    let access = layout.node_eligibility(spec, app, node_info.location);
+    if !access.tolerated || cached_node.tainted && !layout.workload_layout(app).tolerates_not_ready {
+        return Some(Filter::Tainted);
+    }
+    (!access.selected).then_some(Filter::Pool)
+}
+
+/// The resource that a node has too little of. A pod that requests none of a resource fits on an overcommitted node.
+/// Source: `noderesources/fit.go`, `fitsRequest`.
+pub(super) fn insufficient_resource(
+    app: &AppSpec,
+    cached_node: &CachedNode,
+    node_info: &StaticNodeInfo,
+) -> Option<Filter> {
+    if app.cpu > 0 && cached_node.requested_cpu + app.cpu > node_info.capacity.cpu {
+        Some(Filter::Cpu)
+    } else if app.memory > 0 && cached_node.requested_memory + app.memory > node_info.capacity.memory {
+        Some(Filter::Memory)
+    } else if cached_node.pod_count >= node_info.capacity.pods {
+        Some(Filter::Pods)
+    } else {
+        None
+    }
+}

@@ -1,0 +1,228 @@
+//! One scheduling decision: filters the nodes, scores the feasible ones and picks the best.
+//!
+//! Source: `pkg/scheduler/core/generic_scheduler.go` (1.20), plugins under `pkg/scheduler/framework/plugins`.
+
+use std::ops::Range;
+
+use super::cache::SchedulerCache;
+use super::cached_node::StaticNodeInfo;
+use super::classes::{PodClass, SCORE_MAX};
+use super::filters::{CacheSnapshot, Filters};
+use super::pod_counts::WorkloadPodCounts;
+use super::search_order::{NodeBitmask, SearchOrder};
+use super::unschedulable::Unschedulable;
+use super::volume_affinity::VolumeAffinity;
+use crate::base::id_set::word_index_and_bit_mask;
+use crate::base::{Id, IdVec};
+use crate::world::ids::{AppId, NodeId, PodId, ZoneId};
+use crate::world::messages::effects::Ctx;
+use crate::world::purpose::Purpose;
+use crate::world::spec::Spread;
+
+/// Clusters with fewer nodes are searched completely. In larger ones, the search looks for at least this many feasible
+/// nodes. Source: `minFeasibleNodesToFind`.
+const MIN_FEASIBLE_NODES: usize = 100;
+/// Base of the adaptive `percentageOfNodesToScore`, which is 50 - nodes/125, at least 5. Source:
+/// `numFeasibleNodesToFind`.
+const BASE_FEASIBLE_PERCENT: usize = 50;
+const MIN_FEASIBLE_PERCENT: usize = 5;
+const NODES_PER_FEASIBLE_PERCENT_DROP: usize = 125;
+/// Weight of the topology spread score. Source: `algorithmprovider/registry.go`.
+const SPREAD_WEIGHT: i32 = 2;
+/// Soft default constraints: `maxSkew` 3 over hosts and 5 over zones. Source: `podtopologyspread/plugin.go`.
+const DEFAULT_HOST_MAX_SKEW: u32 = 3;
+const DEFAULT_ZONE_MAX_SKEW: u32 = 5;
+
+/// The number of feasible nodes at which the search stops, in a cluster of `nodes` nodes.
+fn feasible_nodes_to_find(nodes: usize) -> usize {
+    if nodes < MIN_FEASIBLE_NODES {
+        return nodes;
+    }
+    let percent =
+        BASE_FEASIBLE_PERCENT.saturating_sub(nodes / NODES_PER_FEASIBLE_PERCENT_DROP).max(MIN_FEASIBLE_PERCENT);
+    (nodes * percent / 100).max(MIN_FEASIBLE_NODES)
+}
+
+/// Scratch buffers for scheduling decisions, reused to avoid allocation, and the position of the next search.
+#[derive(Debug, Default)]
+pub(super) struct NodePicker {
+    /// Position at which the next search starts. It rotates so that every node is considered.
+    next_start_index: usize,
+    /// The feasible nodes, narrowed to the best-scoring ones at the end of a decision.
+    feasible: Vec<NodeBitmask>,
+    /// For each block of 64 node ids, the best-scoring feasible nodes among those with the same topology spread score.
+    candidates: Vec<EqualScoreNodes>,
+    /// Topology spread scores, indexed by zone and by the number of the workload's non-terminating pods on the node.
+    spread_scores: Vec<SpreadScore>,
+}
+
+impl Clone for NodePicker {
+    fn clone(&self) -> NodePicker {
+        NodePicker { next_start_index: self.next_start_index, ..NodePicker::default() }
+    }
+}
+
+/// A set of nodes with the same score.
+#[derive(Clone, Copy, Debug)]
+struct EqualScoreNodes {
+    nodes: NodeBitmask,
+    /// The nodes' score without topology spread, which is in [`NodePicker::spread_scores`] at index `spreading`.
+    score: i32,
+    spread_score_index: usize,
+}
+
+/// The topology spread score shared by the nodes of one zone that have the same number of the workload's
+/// non-terminating pods.
+#[derive(Clone, Copy, Debug, Default)]
+struct SpreadScore {
+    /// Whether any feasible node has this combination of zone and pod count.
+    fits: bool,
+    cost: f64,
+    score: i32,
+}
+
+impl NodePicker {
+    /// Picks the node for a pod of `app`. `pod` and `attempt` seed the random tie-break.
+    pub(super) fn pick_node(
+        &mut self,
+        app: AppId,
+        pod: PodId,
+        attempt: u64,
+        cache: &mut SchedulerCache,
+        node_infos: &IdVec<NodeId, StaticNodeInfo>,
+        ctx: &Ctx<'_>,
+    ) -> Result<NodeId, Unschedulable> {
+        let (volume, name) = (VolumeAffinity::for_pod(pod, ctx), ctx.store.pods().name(pod));
+        cache.refresh_scores(app, node_infos, ctx);
+        let rules = ctx.store.layout().pod_rules(ctx.spec, app);
+        let filters = Filters::new(app, volume, &rules, CacheSnapshot { cache, node_infos }, ctx);
+        let (class, spots) = (cache.pod_class(app), cache.pod_counts(app));
+        let (start, plain) = (self.next_start_index % cache.search_order.len().max(1), filters.depends_only_on_node());
+        let fits = |node: &NodeId| filters.rejecting_filter(*node).is_none();
+        let fitting = |stretch: NodeBitmask| {
+            let open =
+                NodeBitmask { bits: stretch.bits & class.block_scores(stretch.block_index).feasible_mask(), ..stretch };
+            if plain { open.bits } else { open.nodes().filter(fits).map(|node| word_index_and_bit_mask(node).1).sum() }
+        };
+        let feasible = self.find_feasible_nodes(start, &cache.search_order, fitting);
+        self.score_nodes(spots, class, cache.search_order.zone_count());
+        // The default constraints apply only to pods that have none of their own.
+        if rules.spreads.is_empty() && ctx.spec.apps[app].spread != Spread::None {
+            self.score_spread(spots, feasible);
+        }
+        let total = |some: &EqualScoreNodes| some.score + self.spread_scores[some.spread_score_index].score;
+        let best = self.candidates.iter().map(total).max();
+        self.candidates.retain(|some| Some(total(some)) == best);
+        self.feasible.clear();
+        self.feasible.extend(self.candidates.iter().map(|some| some.nodes));
+        let lot = |ties: usize| ctx.draw(Purpose::SchedulerTie, name, attempt).below(ties as u64) as usize;
+        cache.search_order.pick_nth_node(&mut self.feasible, start, lot).ok_or_else(|| filters.unschedulable_reasons())
+    }
+
+    /// Collects feasible nodes from position `start`, wrapping around, until enough are found. Returns their number.
+    fn find_feasible_nodes(
+        &mut self,
+        start: usize,
+        order: &SearchOrder,
+        feasible_mask: impl Fn(NodeBitmask) -> u64,
+    ) -> usize {
+        self.feasible.clear();
+        let (enough, mut found) = (feasible_nodes_to_find(order.len()), 0);
+        for mut places in [start..order.len(), 0..start] {
+            let mut step = 0;
+            while !places.is_empty() {
+                // Scanning `missing` positions cannot find too many feasible nodes. A larger step may have to be
+                // undone, but is faster when few nodes fit.
+                let (missing, before) = (enough - found, self.feasible.len());
+                step = step.max(missing).min(places.len());
+                let more = self.collect_feasible_in_range(places.start..places.start + step, order, &feasible_mask);
+                if more >= missing && step > missing {
+                    self.feasible.truncate(before);
+                    step /= 4;
+                    continue;
+                }
+                (found, places.start) = (found + more, places.start + step);
+                if found == enough {
+                    self.next_start_index = places.start % order.len();
+                    return found;
+                }
+                step = if more * 4 < missing { step * 2 } else { 0 };
+            }
+        }
+        found
+    }
+
+    /// Appends the feasible nodes at `positions` of the search order. Returns their number.
+    fn collect_feasible_in_range(
+        &mut self,
+        positions: Range<usize>,
+        order: &SearchOrder,
+        feasible_mask: impl Fn(NodeBitmask) -> u64,
+    ) -> usize {
+        let mut found = 0;
+        order.for_each_block(positions, |stretch| {
+            let fit = NodeBitmask { bits: feasible_mask(stretch), ..stretch };
+            if fit.bits != 0 {
+                found += fit.len();
+                self.feasible.push(fit);
+            }
+        });
+        found
+    }
+
+    /// Scores the feasible nodes, excluding topology spread.
+    fn score_nodes(&mut self, pod_counts: &WorkloadPodCounts, class: &PodClass, zones: usize) {
+        let numbers = pod_counts.distinct_pod_count_values();
+        self.candidates.clear();
+        self.spread_scores.clear();
+        self.spread_scores.resize(zones * numbers, SpreadScore::default());
+        for stretch in &self.feasible {
+            pod_counts.group_nodes_by_pod_count(stretch.block_index, stretch.bits, |alike, live| {
+                let spreading = stretch.zone.index() * numbers + live as usize;
+                let (score, bits) = class.block_scores(stretch.block_index).best_score_and_nodes(alike);
+                self.spread_scores[spreading].fits = true;
+                self.candidates.push(EqualScoreNodes {
+                    nodes: NodeBitmask { bits, ..*stretch },
+                    score,
+                    spread_score_index: spreading,
+                });
+            });
+        }
+    }
+
+    /// Scores the default soft topology spread constraints. Fewer of the workload's pods on the node and in the zone
+    /// are better, and each count is weighted by the logarithm of the number of domains. Source:
+    /// `podtopologyspread/scoring.go`.
+    fn score_spread(&mut self, pod_counts: &WorkloadPodCounts, feasible: usize) {
+        let numbers = pod_counts.distinct_pod_count_values();
+        let zones = self.spread_scores.chunks(numbers).filter(|zone| zone.iter().any(|place| place.fits)).count();
+        let host_weight = libm::log(feasible as f64 + 2.0);
+        let zone_weight = libm::log(zones as f64 + 2.0);
+        let (mut least, mut most) = (f64::MAX, 0.0_f64);
+        for (at, place) in self.spread_scores.iter_mut().enumerate().filter(|(_, place)| place.fits) {
+            let cost = (at % numbers) as f64 * host_weight
+                + f64::from(DEFAULT_HOST_MAX_SKEW - 1)
+                + f64::from(pod_counts.count_in_zone(ZoneId::from_index(at / numbers))) * zone_weight
+                + f64::from(DEFAULT_ZONE_MAX_SKEW - 1);
+            place.cost = libm::floor(cost + 0.5);
+            (least, most) = (least.min(place.cost), most.max(place.cost));
+        }
+        for place in self.spread_scores.iter_mut().filter(|place| place.fits) {
+            let share = SCORE_MAX as f64 * (most + least - place.cost) / most;
+            place.score = SPREAD_WEIGHT * if most > 0.0 { share as i32 } else { SCORE_MAX as i32 };
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// `numFeasibleNodesToFind`: 100 % below 100 nodes, then 50 - n/125 percent, 5 at least, and never under 100 nodes.
+    #[test]
+    fn the_number_of_feasible_nodes_to_find_matches_kube_scheduler() {
+        for (nodes, want) in [(0, 0), (99, 99), (100, 100), (200, 100), (500, 230), (1000, 420), (6000, 300)] {
+            assert_eq!(feasible_nodes_to_find(nodes), want, "{nodes}");
+        }
+    }
+}

@@ -1,0 +1,199 @@
+//! The order in which the scheduler searches nodes: round-robin over zones, one node from each.
+//!
+//! Source: `pkg/scheduler/internal/cache/node_tree.go`, `list`. Nodes within a zone are sorted by id. Any range of the
+//! order is therefore one id range per zone, which can be processed 64 ids at a time.
+
+use std::cmp::Ordering;
+use std::ops::Range;
+
+use crate::base::id_set::{ids_in_bit_word, word_index_and_bit_mask};
+use crate::base::{IdSet, IdVec};
+use crate::world::ids::{NodeId, ZoneId};
+
+/// The existing nodes, in the scheduler's search order.
+#[derive(Clone, Debug, Default)]
+pub(super) struct SearchOrder {
+    zones: IdVec<ZoneId, ZoneNodes>,
+    len: usize,
+}
+
+#[derive(Clone, Debug, Default)]
+struct ZoneNodes {
+    /// The zone's nodes, sorted by id.
+    nodes: Vec<NodeId>,
+    set: IdSet<NodeId>,
+}
+
+/// A set of nodes in one zone, as a bitmask over the `word`-th block of 64 consecutive node ids.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct NodeBitmask {
+    pub(super) zone: ZoneId,
+    pub(super) block_index: usize,
+    pub(super) bits: u64,
+}
+
+impl NodeBitmask {
+    pub(super) fn nodes(self) -> impl Iterator<Item = NodeId> {
+        ids_in_bit_word(self.block_index, self.bits)
+    }
+    pub(super) const fn len(self) -> usize {
+        self.bits.count_ones() as usize
+    }
+}
+
+impl SearchOrder {
+    pub(super) const fn len(&self) -> usize {
+        self.len
+    }
+
+    /// The number of zones, including those that no longer have nodes.
+    pub(super) fn zone_count(&self) -> usize {
+        self.zones.len()
+    }
+
+    /// Adds a node to the order if `exists`, and removes it otherwise.
+    pub(super) fn set_node(&mut self, node: NodeId, zone: ZoneId, exists: bool) {
+        let ZoneNodes { nodes, set } = self.zones.entry(zone, ZoneNodes::default());
+        set.set_membership(node, exists);
+        match nodes.binary_search(&node) {
+            Ok(turn) if !exists => drop(nodes.remove(turn)),
+            Err(turn) if exists => nodes.insert(turn, node),
+            Ok(_) | Err(_) => {}
+        }
+        self.len = self.zone_sizes().sum();
+    }
+
+    /// Iterates over all nodes in search order.
+    pub(super) fn nodes(&self) -> impl Iterator<Item = NodeId> {
+        let turns = 0..self.zone_sizes().max().unwrap_or(0);
+        turns.flat_map(|turn| self.zones.iter().filter_map(move |zone| zone.nodes.get(turn).copied()))
+    }
+
+    /// Calls `visit` with the nodes at `positions` of the search order, zone by zone and in id order.
+    #[inline]
+    pub(super) fn for_each_block(&self, positions: Range<usize>, mut visit: impl FnMut(NodeBitmask)) {
+        let (from, to) =
+            (self.round_and_zone_at_position(positions.start), self.round_and_zone_at_position(positions.end));
+        for (zone, ZoneNodes { nodes, set }) in self.zones.entries() {
+            let before = |(turn, next): (usize, ZoneId)| nodes.len().min(turn + usize::from(zone < next));
+            let nodes = &nodes[before(from)..before(to)];
+            let Some((first, last)) = nodes.first().zip(nodes.last()) else { continue };
+            let ((first, low), (last, high)) = (word_index_and_bit_mask(*first), word_index_and_bit_mask(*last));
+            for word in first..last + 1 {
+                let below = if word == first { low - 1 } else { 0 };
+                let above = if word == last { !(high | (high - 1)) } else { 0 };
+                visit(NodeBitmask { zone, block_index: word, bits: set.bit_word_at(word) & !below & !above });
+            }
+        }
+    }
+
+    /// Converts a position in the search order to its round (the node's index within its zone) and zone.
+    fn round_and_zone_at_position(&self, position: usize) -> (usize, ZoneId) {
+        if position == 0 || position >= self.len {
+            return (position, ZoneId(0));
+        }
+        let (mut turn, mut left) = (0, position);
+        loop {
+            // Each round-robin pass over the zones has the same length until a zone runs out of nodes.
+            let longer = self.zone_sizes().filter(|size| *size > turn);
+            let (round, until) = longer.fold((0, usize::MAX), |(round, until), size| (round + 1, until.min(size)));
+            if left < round * (until - turn) {
+                let mut zones = self.zones.ids().filter(|zone| self.zones[*zone].nodes.len() > turn);
+                return (turn + left / round, zones.nth(left % round).unwrap_or(ZoneId(0)));
+            }
+            (turn, left) = (until, left - round * (until - turn));
+        }
+    }
+
+    /// Picks the n-th node of `blocks` in search order from `start`, where `pick_index` maps the number of candidates
+    /// to n.
+    pub(super) fn pick_nth_node(
+        &self,
+        blocks: &mut Vec<NodeBitmask>,
+        start: usize,
+        pick_index: impl FnOnce(usize) -> usize,
+    ) -> Option<NodeId> {
+        let count = |blocks: &[NodeBitmask], (round, zone): (usize, ZoneId)| -> usize {
+            blocks
+                .iter()
+                .map(|some| self.nodes_searched_before(*some, round, zone))
+                .filter(|bits| *bits != 0)
+                .map(|bits| bits.count_ones() as usize)
+                .sum()
+        };
+        let all: usize = blocks.iter().map(|some| some.len()).sum();
+        let mut left =
+            if all > 1 { (count(blocks, self.round_and_zone_at_position(start)) + pick_index(all)) % all } else { 0 };
+        while blocks.len() > 1 {
+            // Quickselect: partition the candidates around the middle node of one zone, and keep one side.
+            let of_zone = || (0..blocks.len()).filter(|place| blocks[*place].zone == blocks[0].zone);
+            let half = of_zone().nth(of_zone().count() / 2)?;
+            let middle = blocks[half];
+            let node = middle.nodes().nth(middle.len() / 2)?;
+            let round = self.zones[middle.zone].nodes.partition_point(|other| *other < node);
+            blocks[half].bits ^= word_index_and_bit_mask(node).1;
+            let before = count(blocks, (round, middle.zone));
+            if left == before {
+                return Some(node);
+            }
+            let is_before = left < before;
+            blocks.retain_mut(|some| {
+                some.bits =
+                    self.nodes_searched_before(*some, round, middle.zone) ^ if is_before { 0 } else { some.bits };
+                some.bits != 0
+            });
+            left -= if is_before { 0 } else { before + 1 };
+        }
+        blocks.first()?.nodes().nth(left)
+    }
+
+    /// The bitmask of the nodes in `block` that precede `zone`'s node of round-robin pass `round` in search order.
+    #[inline]
+    fn nodes_searched_before(&self, block: NodeBitmask, round: usize, zone: ZoneId) -> u64 {
+        let Some(first) = self.zones[block.zone].nodes.get(round + usize::from(block.zone < zone)) else {
+            return block.bits;
+        };
+        let (word, bit) = word_index_and_bit_mask(*first);
+        match block.block_index.cmp(&word) {
+            Ordering::Less => block.bits,
+            Ordering::Equal => block.bits & (bit - 1),
+            Ordering::Greater => 0,
+        }
+    }
+
+    fn zone_sizes(&self) -> impl Iterator<Item = usize> {
+        self.zones.iter().map(|zone| zone.nodes.len())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn node_blocks_and_random_picks_follow_the_search_order(
+            zones in prop::collection::vec(prop::option::of(prop_oneof![0..5_u32, Just(2)]), 0..300),
+            ends: [prop::sample::Index; 3],
+        ) {
+            let mut order = SearchOrder::default();
+            for (node, zone) in (0..).zip(zones) {
+                order.set_node(NodeId(node), ZoneId(zone.unwrap_or(1)), true);
+                order.set_node(NodeId(node), ZoneId(zone.unwrap_or(1)), zone.is_some());
+            }
+            let [one, other, start] = ends.map(|end| end.index(order.len() + 1));
+            let (places, mut found) = (one.min(other)..one.max(other), Vec::new());
+            order.for_each_block(places.clone(), |some| found.extend((some.bits != 0).then_some(some)));
+            let picked: Option<Vec<_>> = (0..places.len()).map(
+                |lot| order.pick_nth_node(&mut found.clone(), start, |_| lot)
+            ).collect();
+            let mut searched: Vec<_> = order.nodes().enumerate().collect();
+            searched.rotate_left(start);
+            searched.retain(|(place, _)| places.contains(place));
+            prop_assert_eq!(found.iter().map(|some| some.len()).sum::<usize>(), places.len());
+            prop_assert_eq!(picked, Some(searched.into_iter().map(|(_, node)| node).collect()));
+        }
+    }
+}

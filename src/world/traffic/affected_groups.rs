@@ -1,0 +1,95 @@
+//! Decides which cluster changes affect a client group. The group's requests are counted only at those changes.
+
+use super::backends::Backends;
+use super::even_shares::{EndpointPeriods, TrafficSplit};
+use super::groups::{ClientGroup, SimulationMode};
+use super::interval_outcomes::InFlightInterval;
+use super::target_classes::EntryTarget;
+use crate::base::{IdSet, Time};
+use crate::world::ids::{AppId, NodeId, PodId};
+use crate::world::messages::effects::Ctx;
+use crate::world::spec::{Connections, Place};
+
+impl ClientGroup {
+    /// Whether the group has recently sent requests to the pod or can send some now.
+    pub(super) fn is_affected_by_pod(&self, pod: PodId) -> bool {
+        let periods = self.endpoint_periods_of(pod);
+        self.in_flight_intervals.iter().any(|past| self.interval_used_pod(past, pod, &periods))
+            || self.can_reach(pod)
+            || self.addressing.is_some()
+    }
+    /// Whether the group's outcomes depend only on the endpoints in its clients' node rules, and not on earlier
+    /// requests. If so, a refresh can be skipped while those endpoints are unchanged.
+    pub(super) fn depends_only_on_endpoints(&self, ctx: &Ctx<'_>) -> bool {
+        let is_plain =
+            self.proxy_tier.is_none() && self.mode == SimulationMode::Aggregated && self.endpoint_sets.is_empty();
+        let on_nodes = matches!(ctx.spec.groups[self.id].place, Place::Pool(_));
+        is_plain
+            && on_nodes
+            && self.addressing.is_none()
+            && self.outcome_totals.is_unchanged_by_requests()
+            && self.counted_until > Time::ZERO
+            && !self.outcome_totals_changed
+    }
+    /// Whether the clients are outside the cluster and their cached chances of losing a request are up to date. Load
+    /// balancer targets that route alike form one class, and a kube-proxy sync then matters only if it changes the class.
+    pub(super) fn depends_only_on_lb_forwarding(&self, ctx: &Ctx<'_>) -> bool {
+        let spec = &ctx.spec.groups[self.id];
+        let is_plain = self.proxy_tier.is_none()
+            && self.mode == SimulationMode::Aggregated
+            && spec.connections == Connections::New;
+        is_plain
+            && spec.place == Place::Outside
+            && self.clients.iter().all(|client| !client.connect_outcomes.retries_hide_failures)
+    }
+    /// Whether a request sent now can reach the pod.
+    pub(super) fn can_reach(&self, pod: PodId) -> bool {
+        if !self.endpoint_sets.is_empty() {
+            return self.current_fraction_at(pod) > 0.0;
+        }
+        self.clients.iter().any(|client| {
+            client.connect_outcomes.can_route_to(pod)
+                || client.pool.open.iter().any(|open| open.path.pod == pod)
+                || client.stale_conntrack.points_to(pod)
+        }) || self.proxy_tier.as_ref().is_some_and(|tier| tier.routes_to(pod))
+            || self.single_requests.any_in_flight_at_pod(pod)
+    }
+    /// Whether any request sent in `past` went to or through the pod. Its request fractions are sorted by pod unless
+    /// they pass through a proxying pod or a load balancer target.
+    fn interval_used_pod(&self, past: &InFlightInterval, pod: PodId, periods: &EndpointPeriods) -> bool {
+        match &past.shares {
+            TrafficSplit::PerPod(shares) => {
+                match self.proxy_tier.is_none() && shares.last().is_some_and(|it| it.via == EntryTarget::Direct) {
+                    true => shares.binary_search_by_key(&pod, |share| share.pod).is_ok(),
+                    false => shares.iter().any(|share| share.goes_through(pod)),
+                }
+            }
+            TrafficSplit::Even(_) => past.fraction_at_pod(pod, periods) > 0.0,
+        }
+    }
+    /// Whether a power or network change on a node that runs `pods`, of the workloads `hosted_workloads`, can affect
+    /// the group.
+    pub(super) fn is_affected_by_host_change(
+        &self,
+        node: NodeId,
+        pods: &[PodId],
+        hosted_workloads: &IdSet<AppId>,
+        backends: &Backends,
+        ctx: &Ctx<'_>,
+    ) -> bool {
+        let place = match ctx.spec.groups[self.id].place {
+            Place::Outside => true,
+            Place::Pool(pool) => backends.is_in_pool(node, pool),
+            Place::App(_) => false,
+        };
+        let runs_there = matches!(ctx.spec.groups[self.id].place, Place::App(app) if hosted_workloads.contains(app));
+        place
+            || self.proxy_tier.is_some()
+            || self.mode == SimulationMode::Streams
+            || runs_there && self.clients.iter().any(|client| client.location.node() == Some(node))
+            || hosted_workloads.contains(self.app)
+                && pods
+                    .iter()
+                    .any(|pod| self.uses_workload(backends.workload_of(*pod)) && self.is_affected_by_pod(*pod))
+    }
+}

@@ -1,0 +1,309 @@
+//! The distribution of the number of busy connections that a request finds in an unbounded connection pool.
+//!
+//! Every request in service holds one connection, so this is an infinite-server queue. With Poisson arrivals, the
+//! number is Poisson-distributed for any service time distribution (M/G/infinity). With evenly spaced arrivals, it is a
+//! sum of independent Bernoulli trials, one per earlier request: is it still in service, and did this client send it?
+
+use super::service_time::ServiceTime;
+use crate::base::{Rate, Span};
+use crate::world::spec::Arrivals;
+
+/// An idle connection is closed after this long: Go net/http, `DefaultTransport`, `IdleConnTimeout`.
+const CONNECTION_IDLE_TIMEOUT: Span = Span::secs(90);
+/// At or above this mean number of busy connections, a normal approximation replaces the table of exact probabilities.
+const MIN_MEAN_FOR_NORMAL_APPROX: f64 = 64.0;
+/// Maximum number of earlier requests modeled as Bernoulli trials. Beyond it, the Poisson distribution is used.
+const MAX_BERNOULLI_TRIALS: usize = 4096;
+/// Probabilities below this are treated as zero.
+const NEGLIGIBLE_PROBABILITY: f64 = 1e-12;
+
+/// The distribution of the number of busy connections that a new request finds, excluding its own.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct BusyConnectionDistribution {
+    tail_probabilities: TailProbabilities,
+    /// Expected number of requests that one client sends within `CONNECTION_IDLE_TIMEOUT`.
+    requests_per_idle_timeout: f64,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+enum TailProbabilities {
+    /// `tails[c]` is the probability of at least `c` busy connections; `sums[c]` is the sum of `tails[..c]`.
+    Table {
+        tails: Vec<f64>,
+        prefix_sums: Vec<f64>,
+    },
+    Normal {
+        mean: f64,
+        std_dev: f64,
+    },
+}
+
+impl BusyConnectionDistribution {
+    /// Builds the distribution for one of `clients` clients. A request holds its connection for the service time plus
+    /// the network `delay`.
+    pub(super) fn new(
+        arrivals: Arrivals,
+        rate: Rate,
+        clients: usize,
+        time: ServiceTime,
+        delay: Span,
+    ) -> BusyConnectionDistribution {
+        let share = 1.0 / clients.max(1) as f64;
+        let per_second = rate.as_f64();
+        let mean = per_second * share * (time.mean_secs() + delay.as_secs_f64());
+        let within_idle = per_second * share * CONNECTION_IDLE_TIMEOUT.as_secs_f64();
+        let trials = match arrivals {
+            Arrivals::Constant => in_service_probabilities(rate.gap(), share, time, delay),
+            Arrivals::Poisson => None,
+        };
+        let tails = match trials {
+            Some(trials) if mean < MIN_MEAN_FOR_NORMAL_APPROX => {
+                tail_probabilities_from_pmf(&poisson_binomial_pmf(&trials))
+            }
+            Some(trials) => {
+                let variance: f64 = trials.iter().map(|p| p * (1.0 - p)).sum();
+                TailProbabilities::Normal { mean: trials.iter().sum(), std_dev: libm::sqrt(variance) }
+            }
+            None if mean < MIN_MEAN_FOR_NORMAL_APPROX => tail_probabilities_from_pmf(&poisson_pmf(mean)),
+            None => TailProbabilities::Normal { mean, std_dev: libm::sqrt(mean) },
+        };
+        BusyConnectionDistribution { tail_probabilities: tails, requests_per_idle_timeout: within_idle }
+    }
+    /// Returns the fraction of requests that must open a new connection because all `open_connections` ones are busy.
+    pub(super) fn new_connection_fraction(&self, open_connections: u64) -> f64 {
+        let share = match &self.tail_probabilities {
+            TailProbabilities::Table { tails, .. } => tails.get(open_connections as usize).copied().unwrap_or_default(),
+            TailProbabilities::Normal { mean, std_dev: deviation } => {
+                normal_tail(open_connections as f64 - 0.5, *mean, *deviation)
+            }
+        };
+        if share < NEGLIGIBLE_PROBABILITY { 0.0 } else { share }
+    }
+    /// Returns the fraction of requests carried by the `connection_count` most recently used connections of a large
+    /// enough pool.
+    ///
+    /// Position k in most-recently-used order is needed by requests that find at least k - 1 connections busy. Busy
+    /// connections swap positions, so they share the load equally. The result is close to Erlang's loss formula for an
+    /// ordered search: with one busy connection on average, 0.50, 0.32, 0.13, 0.04 against 0.50, 0.30, 0.14, 0.05.
+    pub(super) fn request_share_of_recent_connections(&self, connection_count: u64) -> f64 {
+        match &self.tail_probabilities {
+            TailProbabilities::Table { prefix_sums: sums, .. } => {
+                let all = sums.last().copied().unwrap_or(1.0);
+                sums.get(connection_count as usize).copied().unwrap_or(all) / all
+            }
+            TailProbabilities::Normal { mean, std_dev: deviation } => {
+                let (top, connection_count) = (mean + 1.0, connection_count as f64);
+                let z = if *deviation > 0.0 { (connection_count - top) / deviation } else { 0.0 };
+                let density = libm::exp(-z * z / 2.0) / libm::sqrt(std::f64::consts::TAU);
+                let short = (connection_count - top) * (1.0 - normal_tail(connection_count, top, *deviation))
+                    + deviation * density;
+                ((connection_count - short) / top).clamp(0.0, 1.0)
+            }
+        }
+    }
+    /// Samples the steady-state pool size, which is the peak number of busy connections within the idle timeout.
+    /// `uniform` is a uniform sample in [0, 1).
+    pub(super) fn sample_pool_size(&self, uniform: f64) -> u64 {
+        let (mut low, mut high) = (1, self.upper_bound());
+        while low < high {
+            let middle = low + (high - low) / 2;
+            if self.peak_busy_connections_cdf(middle) >= uniform { high = middle } else { low = middle + 1 }
+        }
+        low
+    }
+    /// Returns the probability that at most `connection_count` connections were busy at once within the idle timeout.
+    pub(super) fn peak_busy_connections_cdf(&self, connection_count: u64) -> f64 {
+        libm::exp(-self.requests_per_idle_timeout * self.new_connection_fraction(connection_count))
+    }
+    /// Returns the time that a client takes to send `requests` requests, as a fraction of the idle timeout.
+    pub(super) fn send_time_as_idle_timeout_fraction(&self, requests: f64) -> f64 {
+        if self.requests_per_idle_timeout > 0.0 { requests / self.requests_per_idle_timeout } else { 1.0 }
+    }
+    fn upper_bound(&self) -> u64 {
+        match &self.tail_probabilities {
+            TailProbabilities::Table { tails, .. } => tails.len().max(1) as u64,
+            TailProbabilities::Normal { mean, std_dev: deviation } => (mean + 8.0 * deviation) as u64 + 2,
+        }
+    }
+}
+
+/// Returns, for each earlier request, the probability that this client sent it and it is still in service. Returns
+/// `None` if there are more than `MAX_BERNOULLI_TRIALS`.
+fn in_service_probabilities(
+    arrival_gap: Span,
+    client_fraction: f64,
+    time: ServiceTime,
+    delay: Span,
+) -> Option<Vec<f64>> {
+    let reach = (time.max_time_in_flight() + delay).as_nanos();
+    let last = reach.checked_div(arrival_gap.as_nanos())?;
+    let last = usize::try_from(last).ok().filter(|last| *last <= MAX_BERNOULLI_TRIALS)?;
+    let held = |place: usize| {
+        let age = arrival_gap * place as u64;
+        client_fraction * if age < delay { 1.0 } else { time.fraction_in_flight_beyond(age - delay) }
+    };
+    Some((1..=last).map(held).collect())
+}
+
+/// Returns the probability mass function of the number of successes in independent trials with these probabilities.
+fn poisson_binomial_pmf(trials: &[f64]) -> Vec<f64> {
+    let mut masses = vec![1.0];
+    for p in trials.iter().filter(|p| **p > 0.0) {
+        let mut next = vec![0.0; masses.len() + 1];
+        for (count, mass) in masses.iter().enumerate() {
+            next[count] += mass * (1.0 - p);
+            next[count + 1] += mass * p;
+        }
+        while next.len() > 1 && next.last().is_some_and(|mass| *mass < NEGLIGIBLE_PROBABILITY * 1e-6) {
+            next.pop();
+        }
+        masses = next;
+    }
+    masses
+}
+
+fn poisson_pmf(mean: f64) -> Vec<f64> {
+    let mut masses = vec![libm::exp(-mean)];
+    loop {
+        let count = masses.len() as f64;
+        let mass = masses.last().copied().unwrap_or_default() * mean / count;
+        if count > mean && mass < NEGLIGIBLE_PROBABILITY * 1e-6 {
+            return masses;
+        }
+        masses.push(mass);
+    }
+}
+
+fn tail_probabilities_from_pmf(masses: &[f64]) -> TailProbabilities {
+    let mut tails: Vec<f64> = masses
+        .iter()
+        .rev()
+        .scan(0.0, |sum, mass| {
+            *sum += mass;
+            Some(*sum)
+        })
+        .collect();
+    tails.reverse();
+    let mut sums = vec![0.0];
+    for tail in &tails {
+        sums.push(sums.last().copied().unwrap_or_default() + tail);
+    }
+    TailProbabilities::Table { tails, prefix_sums: sums }
+}
+
+/// Returns P(X > x) for a normal distribution.
+fn normal_tail(x: f64, mean: f64, deviation: f64) -> f64 {
+    if deviation <= 0.0 {
+        return f64::from(u8::from(mean > x));
+    }
+    0.5 * libm::erfc((x - mean) / (deviation * std::f64::consts::SQRT_2))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::Dist;
+
+    fn busy_distribution(
+        arrivals: Arrivals,
+        rate: u64,
+        clients: usize,
+        service_time: Dist,
+    ) -> BusyConnectionDistribution {
+        let time = ServiceTime::new(service_time, true, Span::secs(2));
+        BusyConnectionDistribution::new(arrivals, Rate::per_sec(rate), clients, time, Span::micros(100))
+    }
+
+    #[test]
+    fn evenly_spaced_requests_that_slightly_overlap_alternate_on_two_connections() {
+        let busy = busy_distribution(Arrivals::Constant, 200, 1, Dist::Fixed(Span::millis(5)));
+        assert_eq!(
+            (busy.new_connection_fraction(0), busy.new_connection_fraction(1), busy.new_connection_fraction(2)),
+            (1.0, 1.0, 0.0)
+        );
+        assert_eq!(
+            (busy.request_share_of_recent_connections(1), busy.request_share_of_recent_connections(2)),
+            (0.5, 1.0)
+        );
+        assert_eq!(busy.sample_pool_size(0.999), 2);
+    }
+
+    #[test]
+    fn evenly_spaced_requests_that_never_overlap_use_one_connection() {
+        let busy = busy_distribution(Arrivals::Constant, 190, 1, Dist::Fixed(Span::millis(5)));
+        assert_eq!(
+            (
+                busy.new_connection_fraction(1),
+                busy.request_share_of_recent_connections(1),
+                busy.sample_pool_size(0.999)
+            ),
+            (0.0, 1.0, 1)
+        );
+    }
+
+    #[test]
+    fn poisson_arrivals_give_poisson_busy_counts_and_ordered_connection_loads() {
+        let law = busy_distribution(
+            Arrivals::Poisson,
+            1_000,
+            1,
+            Dist::Exponential { base: Span::ZERO, mean: Span::micros(900) },
+        );
+        assert!((law.new_connection_fraction(1) - (1.0 - libm::exp(-1.0))).abs() < 1e-9);
+        // Erlang's loss formula at a load of 1 erlang gives 1, 1/2, 1/5, 1/16.
+        for (first, overflow) in [(1, 0.5), (2, 0.2), (3, 0.0625)] {
+            assert!(
+                (1.0 - law.request_share_of_recent_connections(first) - overflow).abs() < 0.025,
+                "{first}: {}",
+                law.request_share_of_recent_connections(first)
+            );
+        }
+        assert!((5..=10).contains(&law.sample_pool_size(0.5)));
+    }
+
+    #[test]
+    fn evenly_spaced_requests_split_over_many_clients_look_like_poisson_arrivals() {
+        let dist = Dist::Uniform { low: Span::millis(10), high: Span::millis(30) };
+        let (steady, poisson) = (
+            busy_distribution(Arrivals::Constant, 10_000, 100, dist),
+            busy_distribution(Arrivals::Poisson, 100, 1, dist),
+        );
+        for open in 0..8 {
+            assert!(
+                (steady.new_connection_fraction(open) - poisson.new_connection_fraction(open)).abs() < 0.01,
+                "{open}"
+            );
+        }
+    }
+
+    #[test]
+    fn the_exact_busy_distribution_matches_the_normal_approximation_at_the_switch_point() {
+        let at = |mean: f64| {
+            let table = BusyConnectionDistribution {
+                tail_probabilities: tail_probabilities_from_pmf(&poisson_pmf(mean)),
+                requests_per_idle_timeout: 1e4,
+            };
+            (
+                table,
+                BusyConnectionDistribution {
+                    tail_probabilities: TailProbabilities::Normal { mean, std_dev: libm::sqrt(mean) },
+                    requests_per_idle_timeout: 1e4,
+                },
+            )
+        };
+        let (table, normal) = at(60.0);
+        for open in (40..90).step_by(5) {
+            assert!(
+                (table.new_connection_fraction(open) - normal.new_connection_fraction(open)).abs() < 0.02,
+                "{open}"
+            );
+            assert!(
+                (table.request_share_of_recent_connections(open) - normal.request_share_of_recent_connections(open))
+                    .abs()
+                    < 0.01,
+                "{open}"
+            );
+        }
+        assert!(table.sample_pool_size(0.5).abs_diff(normal.sample_pool_size(0.5)) <= 6);
+    }
+}

@@ -1,0 +1,320 @@
+//! Endpoint selection: the possible outcomes of a client's new connection and their probabilities.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use super::backends::{Backends, ConnectResponse};
+use super::balancer_retries::ConnectFailureProbabilities;
+use super::routing_tables::RoutingTables;
+use super::target_classes::{EntryTarget, ForwardingClassSnapshot, NodeForwarding};
+use super::time_at_risk::{LossRisk, risk_sort_key};
+use crate::base::Span;
+use crate::world::ids::{AppId, NodeId, PodId, SetId};
+use crate::world::messages::effects::Ctx;
+use crate::world::messages::fact::Loss;
+use crate::world::spec::ExternalPolicy;
+use crate::world::tables::targets::Target;
+
+/// The route of a connection: the destination pod, and the node whose kube-proxy rules forward it (`None` if direct).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct ConnectionPath {
+    pub(super) via: Option<NodeId>,
+    pub(super) pod: PodId,
+}
+
+impl ConnectionPath {
+    /// Whether the path goes through this load balancer target.
+    pub(super) fn goes_through(&self, target: Target) -> bool {
+        match target {
+            Target::Node(node) => self.via == Some(node),
+            Target::Pod(pod) => self.via.is_none() && self.pod == pod,
+        }
+    }
+}
+
+/// The probabilities of each outcome of a new connection. They sum to 1.
+#[derive(Clone, Debug, Default)]
+pub(super) struct ConnectOutcomes {
+    /// Paths on which the connection succeeds, with their probabilities.
+    pub(super) successes: Vec<(ConnectionPath, f64)>,
+    /// Ways in which the connection fails, with their probabilities.
+    pub(super) failures: Vec<(LossRisk, f64)>,
+    /// Whether some pod fails connections but is not listed among the failures, because the load balancer's retries
+    /// always succeed elsewhere.
+    pub(super) retries_hide_failures: bool,
+    /// If set, the successful paths name no node: there is one for each pod and class of equivalent load balancer node
+    /// targets of this workload.
+    target_classes: Option<(AppId, Arc<[ForwardingClassSnapshot]>)>,
+}
+
+impl ConnectOutcomes {
+    /// Returns the outcome probabilities for a client whose every connection fails with `risk`.
+    pub(super) fn always_failing(risk: LossRisk) -> ConnectOutcomes {
+        ConnectOutcomes { failures: vec![(risk, 1.0)], ..ConnectOutcomes::default() }
+    }
+    /// Computes the outcome probabilities for a client that connects through a node's kube-proxy rules.
+    pub(super) fn for_client_on_node(
+        node: NodeId,
+        app: AppId,
+        views: &RoutingTables,
+        backends: &Backends,
+    ) -> ConnectOutcomes {
+        let mut picks = ConnectOutcomes::default();
+        picks.recompute_from_node(node, app, views, backends);
+        picks
+    }
+    /// Like `for_client_on_node`, but overwrites `self` to reuse its allocations.
+    pub(super) fn recompute_from_node(&mut self, node: NodeId, app: AppId, views: &RoutingTables, backends: &Backends) {
+        self.successes.clear();
+        self.failures.clear();
+        if backends.is_name_unresolvable(app) {
+            return self.failures.push(((None, Loss::Dns), 1.0));
+        }
+        if let Some(members) = backends.client_failover_members(app) {
+            return self.add_direct_members(node, members, backends);
+        }
+        let add = |pod, part| self.add_outcome_for_pod(ConnectionPath { via: Some(node), pod }, part, backends);
+        if let Err(loss) = for_each_forwarded_pod(node, app, ExternalPolicy::Cluster, views, backends, add) {
+            self.failures.push(((None, loss), 1.0));
+        }
+        if self.failures.len() > 1 {
+            self.merge_duplicate_failures();
+        }
+    }
+    /// Computes the outcome probabilities for external clients that use the workload's load balancer. `request_timeout`
+    /// is their request timeout.
+    pub(super) fn for_external_clients(
+        app: AppId,
+        request_timeout: Span,
+        backends: &Backends,
+        ctx: &Ctx<'_>,
+    ) -> ConnectOutcomes {
+        let Some(balancer) = backends.balancer_targets(app).filter(|balancer| !balancer.targets().is_empty()) else {
+            return ConnectOutcomes::always_failing((None, Loss::NoTarget));
+        };
+        let (mut picks, targets) = (ConnectOutcomes::default(), balancer.targets().len() as f64);
+        let retries = ctx.spec.apps[app].balancer.as_ref().filter(|spec| spec.next_tries > 0);
+        let mut fails = Vec::new();
+        for pod in balancer.pod_targets() {
+            let before = picks.failures.len();
+            picks.add_outcome_for_pod(ConnectionPath { via: None, pod }, 1.0 / targets, backends);
+            if retries.is_some() {
+                ConnectFailureProbabilities::from_losses(&picks.failures[before..], 1.0 / targets)
+                    .add_to_target_counts(&mut fails, 1);
+            }
+        }
+        let mut classes = Vec::new();
+        for (id, class) in balancer.classes() {
+            let (first_path, before, share) =
+                (picks.successes.len(), picks.failures.len(), f64::from(class.node_count) / targets);
+            match &class.forwarding {
+                NodeForwarding::Fails(loss) => picks.failures.push(((None, *loss), share)),
+                // External traffic reaches a pod equally well through any reachable node, so the path need not name the
+                // node.
+                NodeForwarding::ToPods(pods) => {
+                    pods.iter().for_each(|&(pod, part)| {
+                        picks.add_outcome_for_pod(ConnectionPath { via: None, pod }, share * part, backends)
+                    });
+                }
+            }
+            if retries.is_some() {
+                ConnectFailureProbabilities::from_losses(&picks.failures[before..], share)
+                    .add_to_target_counts(&mut fails, class.node_count as usize);
+            }
+            classes.push(ForwardingClassSnapshot {
+                id,
+                node_count: class.node_count,
+                paths: first_path..picks.successes.len(),
+            });
+        }
+        picks.target_classes = (!classes.is_empty()).then(|| (app, classes.into()));
+        if let Some(spec) = retries {
+            picks.apply_balancer_retries(&fails, spec.next_tries + 1, spec.silences(request_timeout));
+        }
+        picks.merge_duplicate_failures();
+        picks
+    }
+    /// Returns the classes of equivalent load balancer node targets that the successful connections go through, if any.
+    pub(super) fn forwarding_classes(&self) -> Option<Arc<[ForwardingClassSnapshot]>> {
+        self.target_classes.as_ref().map(|(_, classes)| classes.clone())
+    }
+    /// Splits the successful connection paths by the class of equivalent load balancer node targets that they go
+    /// through.
+    pub(super) fn successes_by_entry_target(&self) -> impl Iterator<Item = (EntryTarget, &[(ConnectionPath, f64)])> {
+        let classes = self.target_classes.as_ref().map_or(&[][..], |(_, classes)| classes);
+        let direct = &self.successes[..classes.first().map_or(self.successes.len(), |class| class.paths.start)];
+        let classed = classes.iter().map(|class| (EntryTarget::Class(class.id), &self.successes[class.paths.clone()]));
+        std::iter::once((EntryTarget::Direct, direct)).chain(classed)
+    }
+    /// Returns the same probabilities with a separate path for each node target, from which a connection can be
+    /// sampled.
+    pub(super) fn with_path_per_lb_target(&self, backends: &Backends) -> Cow<'_, ConnectOutcomes> {
+        let Some((app, classes)) = &self.target_classes else { return Cow::Borrowed(self) };
+        let Some(balancer) = backends.balancer_targets(*app) else { return Cow::Borrowed(self) };
+        let mut good = self.successes[..classes[0].paths.start].to_vec();
+        for target in balancer.targets() {
+            let Target::Node(node) = *target else { continue };
+            let Some(class) = classes.iter().find(|class| Some(class.id) == balancer.class_of(node)) else { continue };
+            let via_node = |(path, part): &(ConnectionPath, f64)| {
+                (ConnectionPath { via: Some(node), pod: path.pod }, part / f64::from(class.node_count))
+            };
+            good.extend(self.successes[class.paths.clone()].iter().map(via_node));
+        }
+        Cow::Owned(ConnectOutcomes {
+            successes: good,
+            failures: self.failures.clone(),
+            retries_hide_failures: self.retries_hide_failures,
+            target_classes: None,
+        })
+    }
+    /// Makes these fractions of all connections fail, and scales down the other outcomes to match.
+    pub(super) fn inject_failures(&mut self, failures: impl Iterator<Item = (LossRisk, f64)> + Clone) {
+        let diverted: f64 = failures.clone().map(|(_, share)| share).sum();
+        self.successes.iter_mut().for_each(|(_, share)| *share *= 1.0 - diverted);
+        self.failures.iter_mut().for_each(|(_, share)| *share *= 1.0 - diverted);
+        self.failures.extend(failures);
+        self.merge_duplicate_failures();
+    }
+    /// Adds the outcome of the `share` of connections that take `path`.
+    #[inline]
+    pub(super) fn add_outcome_for_pod(&mut self, path: ConnectionPath, share: f64, backends: &Backends) {
+        match backends.connect_response(path.via, path.pod) {
+            ConnectResponse::Accept => self.successes.push((path, share)),
+            ConnectResponse::Refuse => self.failures.push(((Some(path.pod), Loss::Refused), share)),
+            ConnectResponse::DropPackets => self.failures.push(((Some(path.pod), Loss::BlackHole), share)),
+        }
+    }
+    fn merge_duplicate_failures(&mut self) {
+        self.failures.sort_by_key(|(risk, _)| risk_sort_key(risk));
+        self.failures.dedup_by(|later, first| {
+            let same = later.0 == first.0;
+            if same {
+                first.1 += later.1;
+            }
+            same
+        });
+    }
+    /// Returns a copy adjusted for stale conntrack entries. `stale` gives the fraction of attempts misrouted to each
+    /// pod.
+    pub(super) fn with_stale_conntrack(
+        &self,
+        stale: &[(PodId, f64)],
+        via: NodeId,
+        backends: &Backends,
+    ) -> ConnectOutcomes {
+        let misrouted = stale.iter().filter_map(|&(pod, share)| match backends.connect_response(Some(via), pod) {
+            ConnectResponse::Accept => None,
+            ConnectResponse::Refuse => Some(((Some(pod), Loss::Refused), share)),
+            ConnectResponse::DropPackets => Some(((Some(pod), Loss::BlackHole), share)),
+        });
+        let mut picks = self.clone();
+        picks.inject_failures(misrouted);
+        picks
+    }
+    /// Returns the unresponsive pods, each with its probability of being selected.
+    pub(super) fn black_holed_pods(&self) -> Arc<[(PodId, f64)]> {
+        let hole =
+            |((pod, loss), part): &(LossRisk, f64)| pod.filter(|_| *loss == Loss::BlackHole).map(|pod| (pod, *part));
+        self.failures.iter().filter_map(hole).collect()
+    }
+    /// Returns the probability that a new connection succeeds.
+    pub(super) fn success_probability(&self) -> f64 {
+        if self.failures.is_empty() { 1.0 } else { self.successes.iter().map(|(_, share)| share).sum() }
+    }
+    /// Returns the probability that a new connection succeeds and stays open, because its pod is not draining.
+    pub(super) fn keep_alive_probability(&self, backends: &Backends) -> f64 {
+        if self.failures.is_empty() && self.successes.iter().all(|(path, _)| !backends.is_announcing_shutdown(path.pod))
+        {
+            return if self.successes.is_empty() { 0.0 } else { 1.0 };
+        }
+        self.successes
+            .iter()
+            .filter(|(path, _)| !backends.is_announcing_shutdown(path.pod))
+            .map(|(_, share)| share)
+            .sum()
+    }
+    /// Returns the outcome selected by `uniform`, a uniform sample in [0, 1).
+    pub(super) fn sample_outcome(&self, uniform: f64) -> Result<ConnectionPath, LossRisk> {
+        let mut left = uniform;
+        for (path, share) in &self.successes {
+            if left < *share {
+                return Ok(*path);
+            }
+            left -= share;
+        }
+        for (risk, share) in &self.failures {
+            if left < *share {
+                return Err(*risk);
+            }
+            left -= share;
+        }
+        // Rounding left the probabilities summing to slightly less than 1.
+        match (self.successes.last(), self.failures.last()) {
+            (Some((path, _)), _) => Ok(*path),
+            (None, Some((risk, _))) => Err(*risk),
+            (None, None) => Err((None, Loss::NoEndpoint)),
+        }
+    }
+    /// Whether a new connection can be routed to the pod, successfully or not.
+    pub(super) fn can_route_to(&self, pod: PodId) -> bool {
+        self.successes.iter().any(|(path, _)| path.pod == pod)
+            || self.failures.iter().any(|((bad, _), _)| *bad == Some(pod))
+    }
+}
+
+/// Returns what a node target does with the connections that the workload's load balancer sends to it.
+pub(super) fn node_forwarding(
+    node: NodeId,
+    app: AppId,
+    policy: ExternalPolicy,
+    views: &RoutingTables,
+    backends: &Backends,
+) -> NodeForwarding {
+    if !backends.is_externally_reachable(node) {
+        return NodeForwarding::Fails(Loss::BlackHole);
+    }
+    let mut pods = Vec::new();
+    match for_each_forwarded_pod(node, app, policy, views, backends, |pod, part| pods.push((pod, part))) {
+        Ok(()) => NodeForwarding::ToPods(pods),
+        Err(loss) => NodeForwarding::Fails(loss),
+    }
+}
+
+/// Calls `add` with each pod that the node's kube-proxy rules forward to and its probability. If there is none, returns
+/// how the connection fails.
+fn for_each_forwarded_pod(
+    node: NodeId,
+    app: AppId,
+    policy: ExternalPolicy,
+    views: &RoutingTables,
+    backends: &Backends,
+    mut add: impl FnMut(PodId, f64),
+) -> Result<(), Loss> {
+    // Without a matching rule, the packet is sent to the unassigned Service IP and dropped.
+    let view = views
+        .node_view(node, app)
+        .filter(|view| view.is_synced() && !view.awaits_nat_commit())
+        .ok_or(Loss::BlackHole)?;
+    let set = |pod| backends.pods.get(pod).map_or(SetId(0), |process| process.set);
+    let mut found = false;
+    let add = |pod, part| {
+        found = true;
+        add(pod, part);
+    };
+    let without_endpoint = match policy {
+        ExternalPolicy::Cluster => {
+            view.for_each_endpoint_share(|_| true, set, add);
+            Loss::NoEndpoint
+        }
+        // With `externalTrafficPolicy: Local` and no local endpoint, kube-proxy drops the packet: `pkg/proxy/iptables`.
+        ExternalPolicy::Local => {
+            view.for_each_endpoint_share(
+                |pod| backends.pods.get(pod).is_some_and(|process| process.node() == Some(node)),
+                set,
+                add,
+            );
+            Loss::BlackHole
+        }
+    };
+    if found { Ok(()) } else { Err(without_endpoint) }
+}

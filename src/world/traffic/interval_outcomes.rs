@@ -1,0 +1,409 @@
+//! Settling: assigns outcomes to the requests of an interval in which nothing changed for the client group.
+//!
+//! Arrivals are counted and then split over the loss causes, with one binomial sample per cause in a fixed order. The
+//! remainder are answered. This is exact for Poisson arrivals if requests do not influence endpoint selection (marking
+//! of a Poisson process). Empty or unhealthy keep-alive slots are few, so they are simulated individually.
+
+use std::sync::Arc;
+
+use super::backends::Backends;
+use super::connections::RequestCount;
+use super::even_shares::TrafficSplit;
+use super::groups::{Client, ClientGroup, RequestShare, SimulationMode};
+use super::ledger::Ledger;
+use super::service_time::ServiceTimes;
+use super::target_classes::ForwardingClassSnapshot;
+use super::time_at_risk::{LossRisk, risk_sort_key};
+use crate::base::{Span, Time};
+use crate::engine::Draw;
+use crate::world::ids::{NodeId, PodId};
+use crate::world::messages::effects::Ctx;
+use crate::world::messages::fact::{Fact, Loss};
+use crate::world::purpose::Purpose;
+use crate::world::spec::Connections;
+
+/// A batch of requests whose send times are spread between `from` and `to`.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct RequestBatch {
+    pub(super) from: Time,
+    pub(super) to: Time,
+    pub(super) count: u64,
+    /// The expected value of `count`.
+    pub(super) expected_count: f64,
+    /// Retries left after this attempt.
+    pub(super) retries_left: u32,
+    /// Whether this is a transparent resend by the client library, which does not count as an attempt.
+    pub(super) is_resend: bool,
+    /// Whether the requests were sent while the CPUs shared by all hosts were contended.
+    pub(super) is_cpu_contended: bool,
+}
+
+/// The requests of a past interval that are counted as answered but may still be in flight.
+#[derive(Clone, Debug)]
+pub(super) struct InFlightInterval {
+    pub(super) requests: RequestBatch,
+    /// How the requests were distributed over pods.
+    pub(super) shares: TrafficSplit,
+    /// The classes of equivalent load balancer targets that `shares` refers to.
+    pub(super) target_classes: Option<Arc<[ForwardingClassSnapshot]>>,
+    /// Number of clients that sent the requests.
+    pub(super) client_count: usize,
+    /// The fraction of the interval's requests that has not been interrupted.
+    pub(super) uninterrupted_fraction: f64,
+}
+
+/// The random streams used to assign outcomes to the requests of one time interval.
+struct RequestOutcomeRngs {
+    outcomes: Draw,
+    connections: Draw,
+    /// If set, the upcoming change affects only the clients on this node.
+    changed_node: Option<NodeId>,
+}
+
+impl ClientGroup {
+    /// Assigns outcomes to all requests sent up to now. If `changed_node` is set, the upcoming change affects only that
+    /// node's clients.
+    pub(super) fn count_requests_until_now(
+        &mut self,
+        changed_node: Option<NodeId>,
+        backends: &Backends,
+        ledger: &mut Ledger,
+        ctx: &mut Ctx<'_>,
+    ) {
+        let (from, to) = (self.counted_until, ctx.now);
+        if to <= from {
+            return;
+        }
+        self.open_initial_connections(backends, ctx);
+        self.counted_until = to;
+        self.prune_past_intervals(to);
+        if self.clients.is_empty() || self.mode == SimulationMode::Streams {
+            return;
+        }
+        let tries = ctx.spec.groups[self.id].retries;
+        let mut fresh = RequestBatch {
+            from,
+            to,
+            count: 0,
+            expected_count: 0.0,
+            retries_left: tries,
+            is_resend: false,
+            is_cpu_contended: backends.cpus_contended,
+        };
+        if self.mode == SimulationMode::PerRequest {
+            // Individually simulated requests get their outcomes from events, so only record their distribution over
+            // pods.
+            return self.record_answered(fresh);
+        }
+        self.interval_count += 1;
+        let mut rngs = RequestOutcomeRngs {
+            outcomes: ctx.draw(Purpose::Outcomes, self.name, self.interval_count),
+            connections: ctx.draw(Purpose::Connections, self.name, self.interval_count),
+            changed_node,
+        };
+        let mut arrivals = ctx.draw(Purpose::Arrivals, self.name, self.interval_count);
+        fresh.count = self.arrival_process.sample_count(ctx.spec.groups[self.id].arrivals, from, to, &mut arrivals);
+        fresh.expected_count = self.arrival_process.expected_count(from, to);
+        ledger.sent += fresh.count;
+        ledger.attempts += fresh.count;
+        self.count_batch_outcomes(fresh, &mut rngs, backends, ledger, ctx);
+        while let Some(flow) = self.take_due_retries(from, to, &mut rngs) {
+            ledger.attempts += if flow.is_resend { 0 } else { flow.count };
+            ledger.in_flight -= flow.count;
+            self.count_batch_outcomes(flow, &mut rngs, backends, ledger, ctx);
+        }
+    }
+
+    /// Removes and returns the next batch of retries that is due before `to`, splitting a batch if necessary.
+    fn take_due_retries(&mut self, from: Time, to: Time, rngs: &mut RequestOutcomeRngs) -> Option<RequestBatch> {
+        let place = self.retries.iter().position(|flow| flow.from < to)?;
+        let whole = self.retries[place];
+        if whole.to <= to {
+            self.retries.remove(place);
+            return Some(RequestBatch { from: whole.from.max(from), to: whole.to.max(from), ..whole });
+        }
+        let share = to.since(whole.from).as_secs_f64() / whole.to.since(whole.from).as_secs_f64();
+        let count = rngs.outcomes.binomial(whole.count, share);
+        let mean = whole.expected_count * share;
+        self.retries[place] =
+            RequestBatch { from: to, count: whole.count - count, expected_count: whole.expected_count - mean, ..whole };
+        Some(RequestBatch { from: whole.from.max(from), to, count, expected_count: mean, ..whole })
+    }
+
+    /// Splits the requests in `batch` into lost, abandoned and answered, and updates the client group's totals.
+    fn count_batch_outcomes(
+        &mut self,
+        batch: RequestBatch,
+        rngs: &mut RequestOutcomeRngs,
+        backends: &Backends,
+        ledger: &mut Ledger,
+        ctx: &mut Ctx<'_>,
+    ) {
+        let lost = match ctx.spec.groups[self.id].connections {
+            Connections::New if self.outcome_totals.never_fails() => Vec::new(),
+            Connections::New => self.new_connection_losses(&batch, rngs, backends),
+            Connections::KeptAlive { .. } | Connections::LastUsed => {
+                self.keep_alive_losses(&batch, rngs, backends, ctx)
+            }
+            Connections::Stream { .. } => Vec::new(),
+        };
+        let mut rest = RequestBatch { is_cpu_contended: backends.cpus_contended, ..batch };
+        for (risk, count, mean) in lost {
+            rest.count -= count;
+            rest.expected_count -= mean;
+            self.retry_or_lose(risk, RequestBatch { count, expected_count: mean, ..batch }, ledger, ctx);
+        }
+        for (risk, count, mean) in self.sample_downstream_losses(rest.count, rest.expected_count, &mut rngs.outcomes) {
+            rest.count -= count;
+            rest.expected_count -= mean;
+            self.retry_or_lose(risk, RequestBatch { count, expected_count: mean, ..batch }, ledger, ctx);
+        }
+        let too_long = self.timeout_fraction(backends, ctx);
+        if too_long > 0.0 {
+            let given_up = rngs.outcomes.binomial(rest.count, too_long);
+            ledger.abandoned += given_up;
+            rest.count -= given_up;
+            rest.expected_count *= 1.0 - too_long;
+        }
+        ledger.ok += rest.count;
+        self.record_answered(rest);
+    }
+
+    #[inline(never)]
+    fn new_connection_losses(
+        &mut self,
+        batch: &RequestBatch,
+        rngs: &mut RequestOutcomeRngs,
+        backends: &Backends,
+    ) -> Vec<(LossRisk, u64, f64)> {
+        let weight = 1.0 / self.clients.len() as f64;
+        let seconds = batch.to.since(batch.from).as_secs_f64();
+        let mut classes: Vec<(LossRisk, f64)> =
+            self.outcome_totals.failure_probabilities().map(|(risk, part)| (risk, part * weight)).collect();
+        for location in self.outcome_totals.clients_with_changing_odds() {
+            let Ok(place) = self.find_client(location) else { continue };
+            let client = &mut self.clients[place];
+            // Conntrack entries created during this interval already affect it.
+            client.record_stale_conntrack(batch, batch.expected_count * weight, seconds);
+            let picks = client.connect_outcomes_between(batch.from, batch.to, backends);
+            classes.extend(picks.failures.iter().map(|(risk, part)| (*risk, part * weight)));
+        }
+        if batch.count == 0 {
+            return expected_losses_by_cause(&classes, batch.expected_count);
+        }
+        classes.sort_by_key(|(risk, _)| risk_sort_key(risk));
+        classes.dedup_by(|later, first| {
+            let same = later.0 == first.0;
+            if same {
+                first.1 += later.1;
+            }
+            same
+        });
+        let good = self.outcome_totals.any_can_connect();
+        let (mut left, mut share) = (batch.count, 1.0);
+        let last = classes.len();
+        let split = classes.into_iter().enumerate().map(|(place, (risk, part))| {
+            let all = !good && place + 1 == last;
+            let count = if all { left } else { rngs.outcomes.binomial(left, (part / share).min(1.0)) };
+            (left, share) = (left - count, share - part);
+            (risk, count, batch.expected_count * part)
+        });
+        split.collect()
+    }
+
+    #[inline(never)]
+    fn keep_alive_losses(
+        &mut self,
+        batch: &RequestBatch,
+        rngs: &mut RequestOutcomeRngs,
+        backends: &Backends,
+        ctx: &Ctx<'_>,
+    ) -> Vec<(LossRisk, u64, f64)> {
+        let all = self.clients.len();
+        let seconds = batch.to.since(batch.from).as_secs_f64();
+        let idempotent = ctx.spec.groups[self.id].idempotent;
+        self.keep_alive_sent = (self.keep_alive_sent.0 + batch.count, self.keep_alive_sent.1 + batch.expected_count);
+        let (mut left, mut others) = (batch.count, all);
+        let mut lost = Vec::new();
+        if self.outcome_totals.is_unchanged_by_requests() {
+            return lost;
+        }
+        let mut locations = self.outcome_totals.clients_with_changing_odds();
+        locations.extend(self.outcome_totals.clients_reopening_connections(rngs.changed_node));
+        locations.sort_unstable();
+        for location in locations.iter().copied() {
+            let Ok(place) = self.find_client(location) else { continue };
+            let client = &mut self.clients[place];
+            if client.pool.is_full_and_healthy(backends) {
+                continue;
+            }
+            let (sent, mean) = if client.is_refilling_pool() {
+                let (count, mean) = client.take_requests_since_last_call(self.keep_alive_sent);
+                (rngs.outcomes.binomial(count, 1.0 / all as f64), mean / all as f64)
+            } else {
+                let sent = rngs.outcomes.binomial(left, 1.0 / others as f64);
+                (left, others) = (left - sent, others - 1);
+                (sent, batch.expected_count / all as f64)
+            };
+            let astray = (!client.stale_conntrack.is_empty())
+                .then(|| client.connect_outcomes_between(batch.from, batch.to, backends).into_owned());
+            let used = client.pool.send_requests(
+                RequestCount { sent, expected: mean },
+                astray.as_ref().unwrap_or(&client.connect_outcomes),
+                backends,
+                idempotent,
+                &mut rngs.connections,
+            );
+            lost.extend(used.lost);
+            client.record_stale_conntrack(batch, used.expected_attempts, seconds);
+            self.update_client_outcome_odds(place, backends, ctx);
+        }
+        if !locations.is_empty() {
+            self.update_traffic_split(backends);
+        }
+        lost
+    }
+
+    /// Handles failed attempts: schedules a retry if any are left, and otherwise counts the requests as lost.
+    pub(super) fn retry_or_lose(
+        &mut self,
+        risk: LossRisk,
+        batch: RequestBatch,
+        ledger: &mut Ledger,
+        ctx: &mut Ctx<'_>,
+    ) {
+        let (spec, (pod, loss)) = (&ctx.spec.groups[self.id], risk);
+        if batch.retries_left > 0 {
+            let wait = failure_detection_delay(loss, spec.timeout) + spec.retry_backoff;
+            ledger.in_flight += batch.count;
+            let again = RequestBatch {
+                from: batch.from + wait,
+                to: batch.to + wait,
+                retries_left: batch.retries_left - 1,
+                is_resend: false,
+                ..batch
+            };
+            // Failures from the same interval are retried as one batch, whatever their cause.
+            let together = |batch: &&mut RequestBatch| {
+                (batch.from, batch.to, batch.retries_left, batch.is_resend)
+                    == (again.from, again.to, again.retries_left, again.is_resend)
+            };
+            match self.retries.iter_mut().find(together) {
+                Some(batch) => {
+                    (batch.count, batch.expected_count) =
+                        (batch.count + again.count, batch.expected_count + again.expected_count)
+                }
+                None => self.retries.push(again),
+            }
+            return;
+        }
+        ledger.expected_lost += batch.expected_count;
+        if batch.count > 0 {
+            ledger.lost[loss as usize] += batch.count;
+            let (group, count, since) = (self.id, batch.count, batch.from);
+            ctx.note(Fact::RequestsLost { group, pod, loss, count, since });
+        }
+    }
+
+    /// Records an answered batch of requests, which stays in `past` while any of them may be in flight.
+    fn record_answered(&mut self, batch: RequestBatch) {
+        self.is_in_flight_unsorted |= self.in_flight_intervals.back().is_some_and(|last| last.requests.to > batch.to);
+        let classes = self.target_classes.clone();
+        self.in_flight_intervals.push_back(InFlightInterval {
+            requests: batch,
+            shares: self.shares.clone(),
+            target_classes: classes,
+            client_count: self.clients.len(),
+            uninterrupted_fraction: 1.0,
+        });
+    }
+    fn prune_past_intervals(&mut self, now: Time) {
+        let reach = self.max_time_in_flight;
+        let is_over = |past: &InFlightInterval| past.requests.to + reach <= now;
+        while self.in_flight_intervals.front().is_some_and(is_over) {
+            self.in_flight_intervals.pop_front();
+        }
+        if self.is_in_flight_unsorted {
+            self.in_flight_intervals.retain(|past| !is_over(past));
+            self.is_in_flight_unsorted = !self.in_flight_intervals.iter().is_sorted_by_key(|past| past.requests.to);
+        }
+        if !self.endpoint_sets.is_empty() {
+            self.prune_endpoint_history(now);
+        }
+    }
+    /// Returns the latency distributions of this group's requests to a backend pod, including the front tier.
+    pub(super) fn end_to_end_times(&self, pod: PodId, backends: &Backends, ctx: &Ctx<'_>) -> ServiceTimes {
+        self.service_times(pod, backends, ctx).with_added_delay(self.front_tier_latency(ctx))
+    }
+    /// Returns the pod's service time distributions, truncated at this group's timeout.
+    pub(super) fn service_times(&self, pod: PodId, backends: &Backends, ctx: &Ctx<'_>) -> ServiceTimes {
+        let (warm, slower) = (backends.pods[pod].is_at_full_speed(), backends.serving_profile(pod).slowdown_factor);
+        ServiceTimes::new(&ctx.spec.apps[self.backend_workload()], warm, ctx.spec.groups[self.id].timeout)
+            .slowed_by(slower)
+    }
+    /// Returns the fraction of served requests that exceed the client's timeout.
+    fn timeout_fraction(&self, backends: &Backends, ctx: &Ctx<'_>) -> f64 {
+        let given_up = self.timeout_fractions[usize::from(backends.cpus_contended)];
+        let of = |share: &RequestShare| match backends.serving_profile(share.pod).slowdown_factor {
+            1 => share.fraction * given_up[usize::from(backends.pods[share.pod].is_at_full_speed())],
+            _ => {
+                share.fraction
+                    * self
+                        .end_to_end_times(share.pod, backends, ctx)
+                        .for_contention(backends.cpus_contended)
+                        .timeout_fraction()
+            }
+        };
+        match &self.shares {
+            TrafficSplit::PerPod(shares) if shares.is_empty() => 0.0,
+            // Fast path: no pod is slowed down, so all pods have the same timeout fraction and their shares need no
+            // weighting.
+            TrafficSplit::PerPod(_) | TrafficSplit::Even(_)
+                if !backends.has_slow_replica_set && !backends.has_had_slow_pod =>
+            {
+                given_up[usize::from(true)]
+            }
+            TrafficSplit::PerPod(shares) => shares.iter().map(of).sum::<f64>().min(1.0),
+            TrafficSplit::Even(_) => self.current_shares().iter().map(of).sum::<f64>().min(1.0),
+        }
+    }
+}
+
+impl Client {
+    /// Records the stale conntrack entries left by `attempts` connection attempts made over `seconds`.
+    fn record_stale_conntrack(&mut self, batch: &RequestBatch, attempts: f64, seconds: f64) {
+        if self.location.node().is_none() || seconds <= 0.0 {
+            return;
+        }
+        self.stale_conntrack.record_attempts(batch.from, batch.to, attempts / seconds, &self.black_holed_pods);
+    }
+}
+
+/// Returns the expected losses of an interval with no actual requests. They are grouped by cause only, since no pod is
+/// reported.
+fn expected_losses_by_cause(
+    loss_probabilities: &[(LossRisk, f64)],
+    expected_requests: f64,
+) -> Vec<(LossRisk, u64, f64)> {
+    let mut sums = [0.0; Loss::ALL.len()];
+    for ((_, loss), part) in loss_probabilities {
+        sums[*loss as usize] += part;
+    }
+    let lost = Loss::ALL.into_iter().zip(sums).filter(|(_, sum)| *sum > 0.0);
+    lost.map(|(loss, sum)| ((None, loss), 0, expected_requests * sum)).collect()
+}
+
+/// Returns how long after an attempt the client notices that it failed.
+pub(super) fn failure_detection_delay(loss: Loss, timeout: Span) -> Span {
+    match loss {
+        Loss::BlackHole | Loss::Overload => timeout,
+        // DNS failures are immediate: the query gets SERVFAIL, or is refused because the DNS Service has no endpoints.
+        Loss::Dns
+        | Loss::Refused
+        | Loss::Reset
+        | Loss::NoEndpoint
+        | Loss::StreamDropped
+        | Loss::NoTarget
+        | Loss::ServerError => Span::ZERO,
+    }
+}

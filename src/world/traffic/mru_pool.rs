@@ -1,0 +1,282 @@
+//! An unbounded connection pool that reuses the most recently used connection and opens one only if none is idle.
+//!
+//! This matches Go (net/http `Transport.idleConn`, most recently used last) and Apache HttpAsyncClient (HTTPCORE-424).
+//! The client notices immediately when an idle connection closes (Go: the connection's read loop). A request that is
+//! waiting for a new connection takes any that becomes idle first (Go: `idleConnWait`), so black-holed connection
+//! attempts lose requests only if the client has no connection left.
+//!
+//! When requests are counted per interval, the number of busy connections follows its steady-state distribution
+//! ([`BusyConnectionDistribution`]), even right after connections were reset, and connections keep their order of use. An
+//! oversized pool shrinks at the end of an interval.
+
+use super::backends::{Backends, ConnectResponse};
+use super::busy_connections::BusyConnectionDistribution;
+use super::connect_outcomes::{ConnectOutcomes, ConnectionPath};
+use super::connections::{
+    ConnectAttempts, ConnectionHealth, ConnectionPool, OpenConnections, PoolLosses, RequestCount,
+    attribute_failed_attempts,
+};
+use super::time_at_risk::LossRisk;
+use crate::engine::Draw;
+use crate::world::messages::fact::Loss;
+
+/// Maximum number of missing connections that are opened one at a time. Any further ones are opened in bulk.
+const MAX_CONNECTIONS_OPENED_ONE_BY_ONE: u64 = 256;
+/// Maximum number of groups into which new connections are split for sampling, to mix their order in the pool.
+const MAX_NEW_CONNECTION_BATCHES: u64 = 32;
+/// Maximum number of pool entries kept in order of use. Less recently used entries are merged with others on the same
+/// path.
+const MAX_MRU_ORDERED_POOL_ENTRIES: usize = 256;
+
+/// The result of asking the connection pool for a connection, for an individually simulated request.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum CheckoutResult {
+    /// The request gets a connection on this path.
+    Acquired(ConnectionPath),
+    /// The request fails for this reason.
+    Failed(LossRisk),
+    /// The new connection is black-holed, so the request waits for another connection to become idle.
+    WaitsForIdle(LossRisk),
+}
+
+impl ConnectionPool {
+    /// Returns each group of connections with the fraction of requests that it carries, most recently used first.
+    pub(super) fn request_fractions_by_recency<'a>(
+        &'a self,
+        busy: &'a BusyConnectionDistribution,
+    ) -> impl Iterator<Item = (&'a OpenConnections, f64)> + 'a {
+        self.open.iter().scan(0, |before, open| {
+            let share = busy.request_share_of_recent_connections(*before + open.count)
+                - busy.request_share_of_recent_connections(*before);
+            *before += open.count;
+            Some((open, share))
+        })
+    }
+
+    /// Sends `requests` through an unbounded pool and returns the losses.
+    pub(super) fn send_requests_unbounded(
+        &mut self,
+        requests: RequestCount,
+        connect_odds: &ConnectOutcomes,
+        backends: &Backends,
+        idempotent: bool,
+        busy: &BusyConnectionDistribution,
+        draw: &mut Draw,
+    ) -> PoolLosses {
+        let RequestCount { sent, expected: mean } = requests;
+        let mut used = PoolLosses::default();
+        let mut left = sent;
+        let shares: Vec<f64> =
+            self.request_fractions_by_recency(busy).map(|(open, share)| share / open.count.max(1) as f64).collect();
+        for (open, share) in self.open.iter_mut().zip(shares) {
+            let loss = match open.health(backends) {
+                ConnectionHealth::Live => continue,
+                ConnectionHealth::CloseAnnounced => None,
+                ConnectionHealth::Unresponsive => Some(Loss::BlackHole),
+                ConnectionHealth::Reset if idempotent => None,
+                ConnectionHealth::Reset => Some(Loss::Reset),
+            };
+            // Each unhealthy connection is closed by the first request that uses it.
+            let hit = |requests: f64| -libm::expm1(-requests * share);
+            let count = draw.binomial(open.count, hit(sent as f64)).min(left);
+            let expected = open.count as f64 * hit(mean);
+            open.count -= count;
+            if let Some(loss) = loss {
+                left -= count;
+                used.lost.push(((Some(open.path.pod), loss), count, expected));
+            }
+        }
+        self.open.retain(|open| open.count > 0);
+        self.open_on_demand(left, connect_odds, backends, busy, draw, &mut used);
+        self.close_idle_connections(mean, busy, draw);
+        used
+    }
+
+    /// Opens connections for those of `requests` that find no idle connection.
+    ///
+    /// Expected losses are based on the actual number of attempts. This is unbiased across seeds, because each attempt
+    /// is decided before its outcome.
+    fn open_on_demand(
+        &mut self,
+        requests: u64,
+        connect_odds: &ConnectOutcomes,
+        backends: &Backends,
+        busy: &BusyConnectionDistribution,
+        draw: &mut Draw,
+        outcome: &mut PoolLosses,
+    ) {
+        let fills = connect_odds.keep_alive_probability(backends);
+        let mut tries = ConnectAttempts::default();
+        let mut open: u64 = self.open.iter().map(|open| open.count).sum();
+        let alone = open == 0;
+        let mut left = self.open_connections_in_bulk(requests, fills, &mut open, busy, draw, &mut tries);
+        while left > 0 && busy.new_connection_fraction(open) > 0.0 {
+            let (needs, fails) =
+                (busy.new_connection_fraction(open), busy.new_connection_fraction(open) * (1.0 - fills));
+            let succeeds = needs * fills;
+            let before = failures_before_success(succeeds, left, draw);
+            tries.not_added_to_pool +=
+                draw.binomial(before, if succeeds < 1.0 { fails / (1.0 - succeeds) } else { 0.0 });
+            left -= before;
+            if left > 0 {
+                left -= 1;
+                tries.added_to_pool += 1;
+                open += 1;
+            }
+        }
+        tries.expected_total = (tries.added_to_pool + tries.not_added_to_pool) as f64;
+        let first = outcome.lost.len();
+        attribute_failed_attempts(&tries, connect_odds, 1.0 - fills, draw, outcome);
+        if !alone {
+            // A black-holed attempt loses no request, because the request takes an existing connection once it is idle.
+            let waits = |(_, loss): LossRisk| loss == Loss::BlackHole;
+            let tried = outcome.lost.split_off(first);
+            outcome.lost.extend(tried.into_iter().filter(|(risk, _, _)| !waits(*risk)));
+        }
+        outcome.expected_attempts = tries.expected_total;
+        self.open_as_most_recent(tries.added_to_pool, connect_odds, backends, draw);
+    }
+    /// Samples connection attempts in bulk while the pool is far too small, when nearly every request opens a
+    /// connection. Returns the number of requests left.
+    fn open_connections_in_bulk(
+        &mut self,
+        requests: u64,
+        success_probability: f64,
+        open_count: &mut u64,
+        busy: &BusyConnectionDistribution,
+        draw: &mut Draw,
+        attempts: &mut ConnectAttempts,
+    ) -> u64 {
+        let missing = busy.sample_pool_size(0.0).saturating_sub(*open_count + MAX_CONNECTIONS_OPENED_ONE_BY_ONE);
+        if missing == 0 || success_probability <= 0.0 || requests == 0 {
+            return requests;
+        }
+        let fails = draw.poisson(missing as f64 * (1.0 - success_probability) / success_probability);
+        if missing + fails > requests {
+            let filled = draw.binomial(requests, success_probability);
+            (attempts.added_to_pool, attempts.not_added_to_pool, *open_count) =
+                (filled, requests - filled, *open_count + filled);
+            return 0;
+        }
+        (attempts.added_to_pool, attempts.not_added_to_pool, *open_count) = (missing, fails, *open_count + missing);
+        requests - missing - fails
+    }
+    /// Opens `count` new connections and puts them at the most recently used end of the pool.
+    pub(super) fn open_as_most_recent(
+        &mut self,
+        count: u64,
+        connect_odds: &ConnectOutcomes,
+        backends: &Backends,
+        draw: &mut Draw,
+    ) {
+        if count == 0 {
+            return;
+        }
+        let connect_odds = &connect_odds.with_path_per_lb_target(backends);
+        // Interleave the new connections, so that each pod appears among the most recently used in proportion to its
+        // share.
+        let portion = count.div_ceil(MAX_NEW_CONNECTION_BATCHES);
+        let mut mixed: Vec<OpenConnections> = Vec::new();
+        let mut left = count;
+        while left > 0 {
+            let mut some = ConnectionPool::new(0);
+            some.open_connections(portion.min(left), connect_odds, backends, draw);
+            left -= portion.min(left);
+            mixed.append(&mut some.open);
+        }
+        mixed.append(&mut self.open);
+        let rest = mixed.split_off(mixed.len().min(MAX_MRU_ORDERED_POOL_ENTRIES));
+        self.open = mixed;
+        for OpenConnections { path, count, is_half_open: orphan } in rest {
+            let place = self.open.iter().rposition(|open| (open.path, open.is_half_open) == (path, orphan));
+            match place {
+                Some(place) => self.open[place].count += count,
+                None => self.open.push(OpenConnections { path, count, is_half_open: orphan }),
+            }
+        }
+    }
+    /// Closes connections that reached the idle timeout during an interval with `expected_requests` expected requests.
+    fn close_idle_connections(&mut self, expected_requests: f64, busy: &BusyConnectionDistribution, draw: &mut Draw) {
+        let mut open: u64 = self.open.iter().map(|open| open.count).sum();
+        if open < 2 || draw.unit() >= busy.send_time_as_idle_timeout_fraction(expected_requests) {
+            return;
+        }
+        let enough = busy.sample_pool_size(draw.unit()).max(1);
+        while open > enough
+            && let Some(last) = self.open.last_mut()
+        {
+            let closed = last.count.min(open - enough);
+            (last.count, open) = (last.count - closed, open - closed);
+            self.open.retain(|open| open.count > 0);
+        }
+    }
+
+    /// Takes a connection for one request, which holds it until the response. Also returns the probability of losing
+    /// the request. `others_hold_connections` says whether other requests hold connections.
+    pub(super) fn check_out_connection(
+        &mut self,
+        connect_odds: &ConnectOutcomes,
+        backends: &Backends,
+        idempotent: bool,
+        others_hold_connections: bool,
+        draw: &mut Draw,
+    ) -> (CheckoutResult, f64) {
+        while let Some(open) = self.open.first_mut() {
+            let slot = open.health(backends);
+            let path = open.path;
+            open.count -= 1;
+            self.open.retain(|open| open.count > 0);
+            match slot {
+                ConnectionHealth::Live | ConnectionHealth::CloseAnnounced => {
+                    return (CheckoutResult::Acquired(path), 0.0);
+                }
+                ConnectionHealth::Unresponsive => {
+                    return (CheckoutResult::Failed((Some(path.pod), Loss::BlackHole)), 1.0);
+                }
+                ConnectionHealth::Reset if idempotent => {}
+                ConnectionHealth::Reset => return (CheckoutResult::Failed((Some(path.pod), Loss::Reset)), 1.0),
+            }
+        }
+        let waits = |(_, loss): LossRisk| others_hold_connections && loss == Loss::BlackHole;
+        let lost: f64 = connect_odds.failures.iter().filter(|(risk, _)| !waits(*risk)).map(|(_, share)| share).sum();
+        match connect_odds.sample_outcome(draw.unit()) {
+            Ok(path) => (CheckoutResult::Acquired(path), lost),
+            Err(risk) if waits(risk) => (CheckoutResult::WaitsForIdle(risk), lost),
+            Err(risk) => (CheckoutResult::Failed(risk), lost),
+        }
+    }
+    /// Returns a connection to the pool after a response. Returns `false` if the connection closes instead.
+    pub(super) fn try_return_to_pool(&mut self, path: ConnectionPath, backends: &Backends) -> bool {
+        if backends.connect_response(path.via, path.pod) != ConnectResponse::Accept
+            || backends.is_announcing_shutdown(path.pod)
+        {
+            return false;
+        }
+        match self.open.first_mut() {
+            Some(open) if open.path == path && !open.is_half_open => open.count += 1,
+            Some(_) | None => self.open.insert(0, OpenConnections { path, count: 1, is_half_open: false }),
+        }
+        true
+    }
+    /// Takes the most recently returned connection out of the pool.
+    pub(super) fn pop_most_recent(&mut self) -> Option<ConnectionPath> {
+        let open = self.open.first_mut()?;
+        let path = open.path;
+        open.count -= 1;
+        self.open.retain(|open| open.count > 0);
+        Some(path)
+    }
+}
+
+/// Samples the number of failures before the first success (probability `success_probability` each), capped at
+/// `max_failures`.
+fn failures_before_success(success_probability: f64, max_failures: u64, draw: &mut Draw) -> u64 {
+    if success_probability >= 1.0 {
+        return 0;
+    }
+    if success_probability <= 0.0 {
+        return max_failures;
+    }
+    let before = libm::log(draw.open_unit()) / libm::log1p(-success_probability);
+    if before < max_failures as f64 { before as u64 } else { max_failures }
+}

@@ -1,0 +1,244 @@
+//! Sums the outcome probabilities of a group's clients incrementally, so a change to one client updates only its part.
+//!
+//! Values are counted by their exact bit pattern, so the sums do not depend on the order or number of updates.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::backends::{Backends, ConnectResponse};
+use super::connections::ConnectionHealth;
+use super::groups::{Client, ClientLocation, RequestShare, SimulationMode};
+use super::request_shares::{PackedRequestShare, RequestShareMultiset};
+use super::target_classes::EntryTarget;
+use super::time_at_risk::{LossRisk, risk_sort_key};
+use crate::base::Time;
+use crate::world::ids::NodeId;
+use crate::world::messages::fact::Loss;
+
+/// One client's contribution to its group's `OutcomeTotals`.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct ClientOutcomes {
+    /// The distribution of the client's answered requests over pods, sorted.
+    request_shares: Vec<PackedRequestShare>,
+    /// The failure probabilities of the client's new connections. Empty if they change with each request or over time.
+    failures: Vec<(LossRisk, f64)>,
+    /// The ways in which the client's requests can be lost.
+    risks: Vec<LossRisk>,
+    /// Whether all of the client's requests fail.
+    all_requests_fail: bool,
+    /// Whether any of the client's new connections can succeed.
+    can_connect: bool,
+    /// Whether the client's outcomes change with each request or over time, so it must be re-evaluated in every
+    /// interval.
+    has_changing_odds: bool,
+    /// Whether the client is reopening connections with no risk of losing a request. Its pool is then updated lazily,
+    /// only when another change affects it.
+    pub(super) is_refilling_pool: bool,
+}
+
+/// The summed outcome probabilities and loss risks of all clients in a group.
+#[derive(Clone, Debug, Default)]
+pub(super) struct OutcomeTotals {
+    shares: RequestShareMultiset,
+    failure_counts: BTreeMap<(LossRisk, u64), u64>,
+    risk_counts: BTreeMap<LossRisk, u64>,
+    failing_client_count: usize,
+    connectable_client_count: usize,
+    changing_clients: BTreeSet<ClientLocation>,
+    refilling_clients: BTreeSet<ClientLocation>,
+}
+
+impl ClientOutcomes {
+    /// Computes what one client contributes to its group's summed outcome probabilities, from its current state.
+    pub(super) fn from_client(
+        client: &Client,
+        mode: SimulationMode,
+        idempotent: bool,
+        now: Time,
+        backends: &Backends,
+    ) -> ClientOutcomes {
+        let holes = |((pod, loss), _): &(LossRisk, f64)| pod.is_some() && *loss == Loss::BlackHole;
+        let from_node = client.location.node().is_some();
+        let has_stale = !client.stale_conntrack.is_empty();
+        let leaves = from_node && client.connect_outcomes.failures.iter().any(holes);
+        let streams = mode == SimulationMode::Streams;
+        let moves = !streams && !client.pool.is_full_and_healthy(backends);
+        let safe =
+            client.connect_outcomes.failures.is_empty() && !has_stale && !client.pool.has_broken_connection(backends);
+        let refills = moves && safe;
+        let restless = has_stale || leaves || moves && !safe;
+        ClientOutcomes {
+            request_shares: request_shares_by_pod(client, backends),
+            failures: if restless || safe { Vec::new() } else { client.connect_outcomes.failures.clone() },
+            risks: client_loss_risks(client, streams, idempotent, now, backends),
+            all_requests_fail: client.connect_outcomes.successes.is_empty()
+                && !client.pool.has_live_connection(backends),
+            can_connect: !client.connect_outcomes.successes.is_empty(),
+            has_changing_odds: restless && !streams,
+            is_refilling_pool: refills,
+        }
+    }
+}
+
+/// Returns the distribution of a client's answered requests over pods, sorted.
+fn request_shares_by_pod(client: &Client, backends: &Backends) -> Vec<PackedRequestShare> {
+    let target = |via: Option<NodeId>| {
+        via.filter(|_| client.location == ClientLocation::Outside).map_or(EntryTarget::Direct, EntryTarget::Node)
+    };
+    let picked = client.pool.new_connection_fraction();
+    let new = if picked > 0.0 { client.connect_outcomes.successes.len() } else { 0 };
+    let mut flows: Vec<PackedRequestShare> = Vec::with_capacity(new + client.pool.open.len());
+    if picked > 0.0 {
+        for (via, paths) in client.connect_outcomes.successes_by_entry_target() {
+            flows.extend(paths.iter().map(|(path, part)| PackedRequestShare::new(via, path.pod, part * picked)));
+        }
+    }
+    let answered = client
+        .pool
+        .request_fractions()
+        .filter(|(open, _)| matches!(open.health(backends), ConnectionHealth::Live | ConnectionHealth::CloseAnnounced));
+    answered.for_each(|(open, part)| flows.push(PackedRequestShare::new(target(open.path.via), open.path.pod, part)));
+    flows.sort_unstable();
+    flows
+}
+
+/// Returns the ways in which a client's request, stream or next connection attempt can be lost.
+fn client_loss_risks(
+    client: &Client,
+    streams: bool,
+    idempotent: bool,
+    now: Time,
+    backends: &Backends,
+) -> Vec<LossRisk> {
+    let mut risks = Vec::new();
+    // A stream that fails to connect is opened on another pod, so it is at risk only if no pod is reachable.
+    if !streams || client.connect_outcomes.successes.is_empty() {
+        risks.extend(client.connect_outcomes.failures.iter().map(|(risk, _)| *risk));
+    }
+    for open in &client.pool.open {
+        match open.health(backends) {
+            ConnectionHealth::Live | ConnectionHealth::CloseAnnounced => {}
+            ConnectionHealth::Unresponsive => risks.push((Some(open.path.pod), Loss::BlackHole)),
+            ConnectionHealth::Reset if idempotent => {}
+            ConnectionHealth::Reset => risks.push((Some(open.path.pod), Loss::Reset)),
+        }
+    }
+    if streams || risks.is_empty() && client.stale_conntrack.is_empty() {
+        return risks;
+    }
+    for pod in client.stale_conntrack.misroute_targets(now) {
+        match backends.connect_response(client.location.node(), pod) {
+            ConnectResponse::Accept => {}
+            ConnectResponse::Refuse => risks.push((Some(pod), Loss::Refused)),
+            ConnectResponse::DropPackets => risks.push((Some(pod), Loss::BlackHole)),
+        }
+    }
+    // The risks were appended from lists that are already sorted, and the stable sort is fast on sorted runs.
+    risks.sort_by_key(risk_sort_key);
+    risks.dedup();
+    risks
+}
+
+impl OutcomeTotals {
+    /// Replaces one client's contribution to the summed outcome probabilities.
+    pub(super) fn replace(&mut self, location: ClientLocation, old: &ClientOutcomes, new: &ClientOutcomes) {
+        if old != new {
+            self.shares.replace(&old.request_shares, &new.request_shares);
+            self.subtract_failures_and_counts(location, old);
+            self.add(location, new);
+        }
+    }
+    fn add(&mut self, location: ClientLocation, contribution: &ClientOutcomes) {
+        for (risk, share) in &contribution.failures {
+            *self.failure_counts.entry((*risk, share.to_bits())).or_default() += 1;
+        }
+        for risk in &contribution.risks {
+            *self.risk_counts.entry(*risk).or_default() += 1;
+        }
+        self.failing_client_count += usize::from(contribution.all_requests_fail);
+        self.connectable_client_count += usize::from(contribution.can_connect);
+        if contribution.has_changing_odds {
+            self.changing_clients.insert(location);
+        }
+        if contribution.is_refilling_pool {
+            self.refilling_clients.insert(location);
+        }
+    }
+    /// Removes a client's contribution from the summed outcome probabilities.
+    pub(super) fn remove(&mut self, location: ClientLocation, contribution: &ClientOutcomes) {
+        self.shares.replace(&contribution.request_shares, &[]);
+        self.subtract_failures_and_counts(location, contribution);
+    }
+    fn subtract_failures_and_counts(&mut self, location: ClientLocation, contribution: &ClientOutcomes) {
+        for (risk, share) in &contribution.failures {
+            decrement(&mut self.failure_counts, &(*risk, share.to_bits()));
+        }
+        for risk in &contribution.risks {
+            decrement(&mut self.risk_counts, risk);
+        }
+        self.failing_client_count -= usize::from(contribution.all_requests_fail);
+        self.connectable_client_count -= usize::from(contribution.can_connect);
+        if contribution.has_changing_odds {
+            self.changing_clients.remove(&location);
+        }
+        if contribution.is_refilling_pool {
+            self.refilling_clients.remove(&location);
+        }
+    }
+
+    /// Whether no client's state can change as a result of sending requests.
+    pub(super) fn is_unchanged_by_requests(&self) -> bool {
+        self.changing_clients.is_empty() && self.refilling_clients.is_empty()
+    }
+    /// Whether no new connection can fail.
+    pub(super) fn never_fails(&self) -> bool {
+        self.failure_counts.is_empty() && self.changing_clients.is_empty()
+    }
+    /// Returns the clients whose outcomes change with each request or over time, sorted.
+    #[inline]
+    pub(super) fn clients_with_changing_odds(&self) -> Vec<ClientLocation> {
+        if self.changing_clients.is_empty() { Vec::new() } else { self.changing_clients.iter().copied().collect() }
+    }
+    /// Returns the clients that are reopening connections and are affected by a change on node `changed_node` (`None`:
+    /// anywhere).
+    pub(super) fn clients_reopening_connections(&self, changed_node: Option<NodeId>) -> Vec<ClientLocation> {
+        let due = |location: &ClientLocation| location.is_affected_by(changed_node);
+        match changed_node {
+            Some(node) if self.refilling_clients.contains(&ClientLocation::Node(node)) => {
+                vec![ClientLocation::Node(node)]
+            }
+            Some(_) if matches!(self.refilling_clients.first(), Some(ClientLocation::Node(_))) => Vec::new(),
+            Some(_) | None => self.refilling_clients.iter().copied().filter(due).collect(),
+        }
+    }
+    /// Returns the connection failure probabilities, summed over all clients except those whose outcomes change with
+    /// each request or over time.
+    pub(super) fn failure_probabilities(&self) -> impl Iterator<Item = (LossRisk, f64)> + '_ {
+        self.failure_counts.iter().map(|((risk, share), count)| (*risk, f64::from_bits(*share) * *count as f64))
+    }
+    /// Returns the ways in which any client's request can be lost.
+    pub(super) fn loss_risks(&self) -> Vec<LossRisk> {
+        if self.risk_counts.is_empty() { Vec::new() } else { self.risk_counts.keys().copied().collect() }
+    }
+    /// Whether every request fails for all `clients` clients. Returns `false` if there are none.
+    pub(super) fn all_fail(&self, clients: usize) -> bool {
+        clients > 0 && self.failing_client_count == clients
+    }
+    /// Whether any client's new connections can succeed.
+    pub(super) fn any_can_connect(&self) -> bool {
+        self.connectable_client_count > 0
+    }
+    /// Returns the distribution of answered requests by load balancer target and pod. The fractions sum to 1.
+    pub(super) fn request_shares(&mut self) -> Arc<[RequestShare]> {
+        self.shares.request_shares()
+    }
+}
+
+fn decrement<K: Ord>(counts: &mut BTreeMap<K, u64>, key: &K) {
+    if let Some(count) = counts.get_mut(key) {
+        *count -= 1;
+        if *count == 0 {
+            counts.remove(key);
+        }
+    }
+}

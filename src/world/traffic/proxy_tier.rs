@@ -1,0 +1,275 @@
+//! Requests that pass through a front tier: an ingress controller, or a frontend that calls the workload.
+//!
+//! The client selects a front pod, which selects a backend pod from its own routing table or through its node's
+//! kube-proxy rules. The whole path is chosen when the request is sent, and the front pod adds its median latency. With
+//! Poisson arrivals, both selections mark a Poisson process, so per-interval counts are exact.
+
+use super::backends::{Backends, ConnectResponse};
+use super::connect_outcomes::{ConnectOutcomes, ConnectionPath};
+use super::groups::{Client, RequestShare};
+use super::interruptions::{InFlightOutcome, Interruption, RequestStage};
+use super::routing_tables::{EndpointView, RoutingTables};
+use super::time_at_risk::LossRisk;
+use crate::base::Span;
+use crate::world::ids::{AppId, PodId};
+use crate::world::messages::effects::Ctx;
+use crate::world::messages::fact::Loss;
+use crate::world::spec::RouterSpec;
+
+/// The front tier (an ingress controller or frontend) that a client group's requests pass through.
+#[derive(Clone, Debug)]
+pub(super) struct ProxyTier {
+    /// The backend workload that finally answers the requests.
+    pub(super) backend_app: AppId,
+    /// Time from sending a request until it reaches the backend pod: two network hops plus the front pod's latency.
+    pub(super) delay_to_backend: Span,
+    /// For each proxying (front) pod, the probabilities that its backend connections succeed or fail. Sorted by pod.
+    outcomes_by_proxy_pod: Vec<(PodId, ConnectOutcomes)>,
+    /// The front pods' routing configuration. With `None`, they use their nodes' kube-proxy rules.
+    router: Option<RouterSpec>,
+    /// The clients' request timeout.
+    timeout: Span,
+}
+
+impl ProxyTier {
+    pub(super) fn new(proxy_workload: AppId, backend_workload: AppId, timeout: Span, ctx: &Ctx<'_>) -> ProxyTier {
+        let app = &ctx.spec.apps[proxy_workload];
+        let delay = ctx.spec.timings.network.median();
+        let (reaches_after, router) = (delay * 2 + app.latency.median(), app.router);
+        ProxyTier {
+            backend_app: backend_workload,
+            delay_to_backend: reaches_after,
+            outcomes_by_proxy_pod: Vec::new(),
+            router,
+            timeout,
+        }
+    }
+
+    /// Returns the latency that the front tier adds, compared with one direct network `delay`.
+    pub(super) fn added_latency(&self, delay: Span) -> Span {
+        self.delay_to_backend - delay
+    }
+
+    /// Recomputes, for every proxying (front) pod that the clients can reach, the probabilities that its backend
+    /// connections succeed or fail.
+    pub(super) fn refresh_connect_outcomes(
+        &mut self,
+        clients: &[Client],
+        group: crate::world::ids::GroupId,
+        backends: &Backends,
+        views: &mut RoutingTables,
+        ctx: &Ctx<'_>,
+    ) {
+        let named =
+            clients.iter().flat_map(|client| client.connect_outcomes.successes.iter().map(|(path, _)| path.pod));
+        let held = clients.iter().flat_map(|client| client.pool.open.iter().map(|open| open.path.pod));
+        let mut fronts: Vec<PodId> = named.chain(held).collect();
+        fronts.sort_unstable();
+        fronts.dedup();
+        self.outcomes_by_proxy_pod = fronts
+            .into_iter()
+            .map(|front| (front, self.compute_connect_outcomes(front, group, backends, views, ctx)))
+            .collect();
+    }
+
+    fn compute_connect_outcomes(
+        &self,
+        proxy_pod: PodId,
+        group: crate::world::ids::GroupId,
+        backends: &Backends,
+        views: &mut RoutingTables,
+        ctx: &Ctx<'_>,
+    ) -> ConnectOutcomes {
+        let nowhere = |loss| ConnectOutcomes::always_failing((Some(proxy_pod), loss));
+        let Some(node) = backends.pods[proxy_pod].node() else { return nowhere(Loss::BlackHole) };
+        match &self.router {
+            None => {
+                views.track_rules(node, self.backend_app, group, ctx);
+                ConnectOutcomes::for_client_on_node(node, self.backend_app, views, backends)
+            }
+            Some(router) => {
+                views.track_ingress_routes(proxy_pod, self.backend_app, group, ctx);
+                match views.ingress_view(proxy_pod, self.backend_app).filter(|view| view.is_synced()) {
+                    // The router is listening but has no backends yet, so it returns 503.
+                    None => nowhere(Loss::NoEndpoint),
+                    Some(view) => ingress_connect_outcomes(proxy_pod, view, router, self.timeout, backends),
+                }
+            }
+        }
+    }
+
+    /// Returns the probabilities that the backend connections of the proxying pod `proxy_pod` succeed or fail.
+    pub(super) fn connect_outcomes_of(&self, proxy_pod: PodId) -> Option<&ConnectOutcomes> {
+        let place = self.outcomes_by_proxy_pod.binary_search_by_key(&proxy_pod, |(pod, _)| *pod).ok()?;
+        Some(&self.outcomes_by_proxy_pod[place].1)
+    }
+
+    /// Whether any proxying (front) pod routes to this backend pod.
+    pub(super) fn routes_to(&self, pod: PodId) -> bool {
+        self.outcomes_by_proxy_pod.iter().any(|(_, picks)| picks.can_route_to(pod))
+    }
+
+    /// Converts the fractions of requests per proxying (front) pod into fractions per backend pod. Also returns the
+    /// fractions lost between the two.
+    pub(super) fn backend_shares_and_losses(
+        &self,
+        shares: &[RequestShare],
+    ) -> (Vec<RequestShare>, Vec<(LossRisk, f64)>) {
+        let (mut onward, mut lost) = (Vec::new(), Vec::new());
+        for share in shares {
+            let Some(picks) = self.connect_outcomes_of(share.pod) else { continue };
+            onward.extend(picks.successes.iter().map(|(path, part)| RequestShare {
+                via: share.via,
+                proxy_pod: Some(share.pod),
+                pod: path.pod,
+                fraction: share.fraction * part,
+            }));
+            lost.extend(picks.failures.iter().map(|(risk, part)| (*risk, share.fraction * part)));
+        }
+        (onward, lost)
+    }
+
+    /// Returns the outcome for proxied requests when a backend pod shuts down or fails. A router with retries enabled
+    /// tries another backend, but retries non-idempotent requests only if they were not yet sent. Source: nginx
+    /// `proxy_next_upstream error timeout`.
+    pub(super) fn outcome_of_backend_failure(
+        &self,
+        interruption: Interruption,
+        stage: RequestStage,
+        idempotent: bool,
+    ) -> InFlightOutcome {
+        let tries = self.router.as_ref().is_some_and(|router| router.next_tries > 0);
+        let keeps = self.router.as_ref().is_some_and(|router| router.keeps);
+        match (interruption, stage) {
+            (
+                Interruption::BlackHole,
+                RequestStage::InTransit | RequestStage::Processing | RequestStage::ListenBacklog(_),
+            ) => InFlightOutcome::Lost(Loss::BlackHole),
+            (
+                Interruption::AnnounceClose,
+                RequestStage::InTransit | RequestStage::Processing | RequestStage::ListenBacklog(_),
+            ) => InFlightOutcome::Unaffected,
+            (Interruption::CloseListener | Interruption::CloseAfterAnnounce, RequestStage::ListenBacklog(_))
+                if keeps =>
+            {
+                InFlightOutcome::Unaffected
+            }
+            (
+                Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAfterAnnounce,
+                RequestStage::ListenBacklog(_),
+            ) if tries && idempotent => InFlightOutcome::Resent,
+            (
+                Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAfterAnnounce,
+                RequestStage::ListenBacklog(_),
+            ) => InFlightOutcome::Lost(Loss::Reset),
+            (Interruption::CloseListener | Interruption::CloseAfterAnnounce, RequestStage::Processing) => {
+                InFlightOutcome::Unaffected
+            }
+            (Interruption::ResetConnections, RequestStage::Processing) if tries && idempotent => {
+                InFlightOutcome::Resent
+            }
+            (Interruption::ResetConnections, RequestStage::Processing) => InFlightOutcome::Lost(Loss::Reset),
+            (
+                Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAfterAnnounce,
+                RequestStage::InTransit,
+            ) if keeps && !(tries && idempotent) => InFlightOutcome::Lost(Loss::Reset),
+            (
+                Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAfterAnnounce,
+                RequestStage::InTransit,
+            ) if tries => InFlightOutcome::Resent,
+            (
+                Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAfterAnnounce,
+                RequestStage::InTransit,
+            ) => InFlightOutcome::Lost(Loss::Refused),
+        }
+    }
+}
+
+/// Returns a router's outcome probabilities. It selects one side of the traffic split by weight, then a random pod of
+/// that side, and retries only within that side. Source: ingress-nginx `balancer.lua`, which keeps a request's backend
+/// across retries.
+fn ingress_connect_outcomes(
+    ingress_pod: PodId,
+    view: &EndpointView,
+    router: &RouterSpec,
+    timeout: Span,
+    backends: &Backends,
+) -> ConnectOutcomes {
+    let mut picks = ConnectOutcomes::default();
+    let sides = view.weighted_pod_groups(|_| true, |pod| backends.pods[pod].set);
+    if sides.is_empty() {
+        picks.failures.push(((Some(ingress_pod), Loss::NoEndpoint), 1.0));
+    }
+    let via = backends.pods[ingress_pod].node();
+    let max_timeouts = timeout.as_nanos().saturating_sub(1) / router.connect_timeout.as_nanos().max(1);
+    for (share, pods) in sides {
+        let of = |wanted: ConnectResponse| -> Vec<PodId> {
+            pods.iter().filter(|pod| backends.connect_response(via, **pod) == wanted).copied().collect()
+        };
+        let (good, refusing, silent) =
+            (of(ConnectResponse::Accept), of(ConnectResponse::Refuse), of(ConnectResponse::DropPackets));
+        let left = [good.len(), refusing.len(), silent.len()];
+        let (refused, silenced) =
+            proxy_retry_loss_probabilities(left, router.next_tries.saturating_add(1), max_timeouts);
+        let served = (1.0 - refused - silenced).max(0.0);
+        let even = |all: f64, pods: &[PodId]| share * all / pods.len().max(1) as f64;
+        picks.successes.extend(good.iter().map(|pod| (ConnectionPath { via, pod: *pod }, even(served, &good))));
+        let mut lose = |pods: &[PodId], loss, all| {
+            picks.failures.extend(pods.iter().filter(|_| all > 0.0).map(|pod| ((Some(*pod), loss), even(all, pods))));
+        };
+        lose(&refusing, Loss::Refused, refused);
+        lose(&silent, Loss::BlackHole, silenced);
+    }
+    picks
+}
+
+/// Returns the probabilities that a request is finally refused and that it times out, given the numbers of healthy,
+/// refusing and unresponsive pods. The router tries up to `tries` distinct pods, and the client can wait through
+/// `max_timeouts` connect timeouts.
+fn proxy_retry_loss_probabilities([good, refusing, silent]: [usize; 3], tries: u32, max_timeouts: u64) -> (f64, f64) {
+    let (mut refused, mut silenced) = (0.0, 0.0);
+    // Probability that all attempts so far have failed, indexed by how many of them timed out.
+    let mut failing = vec![1.0];
+    for tried in 0..(tries as usize).min(refusing + silent) {
+        let left = good + refusing + silent - tried;
+        let last = tried + 1 == tries as usize || left == 1;
+        let mut next = vec![0.0; failing.len() + 1];
+        for (timeouts, likely) in failing.into_iter().enumerate() {
+            let part = |pods: usize, met: usize| likely * (pods.saturating_sub(met) as f64 / left as f64);
+            let (refuse, fall_silent) = (part(refusing, tried - timeouts), part(silent, timeouts));
+            let given_up = last || timeouts as u64 >= max_timeouts;
+            *(if last { &mut refused } else { &mut next[timeouts] }) += refuse;
+            *(if given_up { &mut silenced } else { &mut next[timeouts + 1] }) += fall_silent;
+        }
+        failing = next;
+    }
+    (refused, silenced)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_retrying_router_loses_a_request_only_if_all_attempts_fail() {
+        assert_eq!(proxy_retry_loss_probabilities([3, 1, 0], 1, 0), (0.25, 0.0));
+        assert_eq!(proxy_retry_loss_probabilities([3, 1, 0], 2, 0), (0.0, 0.0));
+        assert_eq!(proxy_retry_loss_probabilities([2, 2, 0], 2, 0), (0.5 * (1.0 / 3.0), 0.0));
+        assert_eq!(proxy_retry_loss_probabilities([0, 2, 0], 3, 0), (1.0, 0.0));
+    }
+
+    #[test]
+    fn an_unresponsive_pod_costs_a_connect_timeout_and_can_time_the_client_out() {
+        assert_eq!(proxy_retry_loss_probabilities([3, 0, 1], 3, 0), (0.0, 0.25));
+        assert_eq!(proxy_retry_loss_probabilities([3, 0, 1], 3, 1), (0.0, 0.0));
+    }
+
+    #[test]
+    fn loss_probabilities_stay_cheap_for_a_thousand_pods_and_attempts() {
+        // Two thirds of the pods are bad, so 2,000 attempts almost certainly reach a healthy one.
+        let (refused, silenced) = proxy_retry_loss_probabilities([1_000, 1_000, 1_000], 2_000, 10_000);
+        assert!(refused + silenced < 1e-9, "{refused} {silenced}");
+        let (refused, silenced) = proxy_retry_loss_probabilities([0, 500, 500], 1_000, 10_000);
+        assert!((refused - 0.5).abs() < 1e-9 && (silenced - 0.5).abs() < 1e-9, "{refused} {silenced}");
+    }
+}

@@ -1,0 +1,132 @@
+//! Aggregates the per-pod request shares of a group's clients, as a multiset of exact values.
+
+use std::sync::Arc;
+
+use super::groups::RequestShare;
+use super::target_classes::{ClassId, EntryTarget};
+use crate::world::ids::{NodeId, PodId};
+
+/// The fraction of one client's requests that goes to a pod, optionally through a load balancer target. Packed into one
+/// integer that sorts by target, then pod, then fraction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct PackedRequestShare(u128);
+
+/// The bit of a packed `EntryTarget` that marks a class of equivalent load balancer targets instead of a node id. No
+/// run has this many nodes.
+const TARGET_CLASS_FLAG_BIT: u32 = 1 << 31;
+
+impl PackedRequestShare {
+    pub(super) fn new(via: EntryTarget, pod: PodId, share: f64) -> PackedRequestShare {
+        let target = match via {
+            EntryTarget::Direct => 0,
+            EntryTarget::Node(node) => node.0 + 1,
+            EntryTarget::Class(class) => TARGET_CLASS_FLAG_BIT | class.0,
+        };
+        PackedRequestShare(u128::from(target) << 96 | u128::from(pod.0) << 64 | u128::from(share.to_bits()))
+    }
+
+    /// Returns the packed load balancer target and pod, without the fraction.
+    fn route_key(self) -> u64 {
+        (self.0 >> 64) as u64
+    }
+
+    /// Returns the combined fraction of requests of `count` clients that each send this fraction to the same pod.
+    fn combined_share(self, count: u32) -> RequestShare {
+        let via = match (self.0 >> 96) as u32 {
+            0 => EntryTarget::Direct,
+            node @ ..TARGET_CLASS_FLAG_BIT => EntryTarget::Node(NodeId(node - 1)),
+            class => EntryTarget::Class(ClassId(class - TARGET_CLASS_FLAG_BIT)),
+        };
+        RequestShare {
+            via,
+            proxy_pod: None,
+            pod: PodId((self.0 >> 64) as u32),
+            fraction: f64::from_bits(self.0 as u64) * f64::from(count),
+        }
+    }
+}
+
+/// The per-pod request shares of all clients in a group, sorted, each with its number of occurrences.
+#[derive(Clone, Debug, Default)]
+pub(super) struct RequestShareMultiset {
+    share_counts: Vec<(PackedRequestShare, u32)>,
+    /// Cached result of `request_shares()`. Cleared when any client's per-pod request fractions change.
+    cached_shares: Option<Arc<[RequestShare]>>,
+}
+
+impl RequestShareMultiset {
+    /// Replaces one client's per-pod request fractions; both slices must be sorted. Adding or removing an endpoint
+    /// changes all of a client's fractions, so the list is rebuilt in one pass.
+    pub(super) fn replace(&mut self, mut old: &[PackedRequestShare], mut new: &[PackedRequestShare]) {
+        if old == new {
+            return;
+        }
+        self.cached_shares = None;
+        let counted = |same: &[PackedRequestShare]| (same[0], same.len() as u32);
+        let is_alone = self.share_counts.len() == old.len() && self.share_counts.iter().all(|(_, count)| *count == 1);
+        if is_alone {
+            self.share_counts.clear();
+            return self.share_counts.extend(new.chunk_by(PackedRequestShare::eq).map(counted));
+        }
+        let mut all = Vec::with_capacity(self.share_counts.len() + new.len());
+        for &(flow, count) in &self.share_counts {
+            while let Some(&first) = new.first().filter(|first| **first < flow) {
+                all.push((first, take_leading_copies(&mut new, first)));
+            }
+            let count = count + take_leading_copies(&mut new, flow) - take_leading_copies(&mut old, flow);
+            if count > 0 {
+                all.push((flow, count));
+            }
+        }
+        all.extend(new.chunk_by(PackedRequestShare::eq).map(counted));
+        self.share_counts = all;
+    }
+
+    /// Returns the distribution of answered requests by load balancer target and pod. The fractions sum to 1.
+    pub(super) fn request_shares(&mut self) -> Arc<[RequestShare]> {
+        self.cached_shares.get_or_insert_with(|| normalized_shares(&self.share_counts)).clone()
+    }
+}
+
+fn normalized_shares(counted: &[(PackedRequestShare, u32)]) -> Arc<[RequestShare]> {
+    let ways = || counted.chunk_by(|(one, _), (other, _)| one.route_key() == other.route_key());
+    let part = |way: &[(PackedRequestShare, u32)]| {
+        way.iter().map(|(flow, count)| flow.combined_share(*count).fraction).sum::<f64>()
+    };
+    let (count, all) = ways().fold((0, 0.0), |(count, all), way| (count + 1, all + part(way)));
+    let mut ways = ways();
+    // An iterator of known length lets `collect` write directly into the `Arc`.
+    let next = |_: usize| {
+        let way = ways.next().unwrap_or(counted);
+        RequestShare { fraction: part(way) / all, ..way[0].0.combined_share(1) }
+    };
+    (0..count).map(next).collect()
+}
+
+/// Removes all leading copies of `share` from `shares` and returns their number.
+fn take_leading_copies(shares: &mut &[PackedRequestShare], share: PackedRequestShare) -> u32 {
+    let count = shares.iter().take_while(|other| **other == share).count();
+    *shares = &shares[count..];
+    count as u32
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn shares_reflect_only_the_current_clients() {
+        let flow = |pod, share| PackedRequestShare::new(EntryTarget::Direct, PodId(pod), share);
+        let (even, moved) = ([flow(1, 0.5), flow(2, 0.5)], [flow(0, 0.25), flow(0, 0.25), flow(2, 0.5)]);
+        let mut flows = RequestShareMultiset::default();
+        flows.replace(&[], &even);
+        flows.replace(&[], &even);
+        flows.replace(&even, &moved);
+        let parts = |flows: &mut RequestShareMultiset| {
+            flows.request_shares().iter().map(|share| (share.pod.0, share.fraction)).collect::<Vec<_>>()
+        };
+        assert_eq!(parts(&mut flows), [(0, 0.25), (1, 0.25), (2, 0.5)]);
+        flows.replace(&even, &[]);
+        assert_eq!(parts(&mut flows), [(0, 0.5), (2, 0.5)]);
+    }
+}

@@ -1,0 +1,403 @@
+//! The endpoints in each node's kube-proxy rules and each ingress controller's routes, for workloads that have clients.
+
+use std::collections::BTreeMap;
+
+use crate::base::{CopyOnWrite, Id, IdSet, IdVec, Span};
+use crate::engine::Dist;
+use crate::world::behaviour::Behaviour;
+use crate::world::ids::{AppId, GroupId, NodeId, PodId, SetId};
+use crate::world::messages::effects::Ctx;
+use crate::world::store::{Endpoint, Revision};
+
+/// The kube-proxy rules and ingress routes that client traffic passes through.
+#[derive(Clone, Debug, Default)]
+pub(super) struct RoutingTables {
+    /// Each workload's kube-proxy rules on the nodes where they are tracked. All nodes apply a change to one workload
+    /// at about the same time, so this order keeps the affected rules together in memory.
+    rules: IdVec<AppId, CopyOnWrite<BTreeMap<NodeId, TrackedProxyRules>>>,
+    nodes: IdVec<NodeId, NodeRuleIndex>,
+    pods: PodsByApp,
+    /// The routing table of each router pod (such as an ingress controller) for each backend workload.
+    routes: BTreeMap<(PodId, AppId), EndpointView>,
+    /// The client groups that use each entry of `routes`.
+    groups_by_route: BTreeMap<(PodId, AppId), Vec<GroupId>>,
+    /// The EndpointSlice revision that each router pod has applied.
+    ingress_revisions: BTreeMap<PodId, Revision>,
+}
+
+/// Every pod of each workload, including removed pods that lagging rules may still list, as linked lists.
+#[derive(Clone, Debug, Default)]
+struct PodsByApp {
+    newest_pod: IdVec<AppId, Option<PodId>>,
+    /// The previous pod of the same workload. The first pod refers to itself.
+    previous_pod: IdVec<PodId, PodId>,
+}
+
+impl PodsByApp {
+    /// Returns the workload's endpoints at a revision, sorted by pod.
+    fn endpoints(&mut self, app: AppId, at: Revision, ctx: &Ctx<'_>) -> Vec<(PodId, Endpoint)> {
+        let pods = ctx.store.pods();
+        for pod in (self.previous_pod.len()..pods.len()).map(PodId::from_index) {
+            self.previous_pod.push(self.newest_pod.entry(pods.app(pod), None).replace(pod).unwrap_or(pod));
+        }
+        let previous = |pod: &PodId| Some(self.previous_pod[*pod]).filter(|previous| previous != pod);
+        let all = std::iter::successors(self.newest_pod.get(app).copied().flatten(), previous);
+        let listed = all.map(|pod| (pod, pods.endpoint_at(pod, at))).filter(|(_, state)| *state != Endpoint::Absent);
+        let mut endpoints: Vec<(PodId, Endpoint)> = listed.collect();
+        endpoints.reverse();
+        endpoints
+    }
+}
+
+/// What one kube-proxy sync changes, among the workloads that are tracked on its node.
+#[derive(Clone, Debug, Default)]
+pub(super) struct RuleChanges {
+    pub(super) apps: Vec<AppId>,
+    /// The pods whose endpoints change, sorted. Empty if the node's rules are rebuilt.
+    pods: Vec<(AppId, PodId)>,
+    /// The client groups that use the node's rules for `apps`, sorted.
+    pub(super) groups: Vec<GroupId>,
+}
+
+/// An index of one node's entries in `RoutingTables::rules`.
+#[derive(Clone, Debug, Default)]
+struct NodeRuleIndex {
+    /// The workloads that are tracked on the node.
+    apps: IdSet<AppId>,
+    /// Includes every workload for which kube-proxy has committed the iptables filter table but not yet the nat table.
+    awaiting_nat_commit: Vec<AppId>,
+}
+
+/// One node's tracked rules for one workload, and the client groups that use them.
+#[derive(Clone, Debug)]
+struct TrackedProxyRules {
+    view: EndpointView,
+    /// The client groups that use these kube-proxy rules. A rule change affects only these groups.
+    client_groups: Vec<GroupId>,
+    /// Whether the last sync left the destinations of the node's own new connections unchanged.
+    last_sync_kept_destinations: bool,
+}
+
+/// The endpoints of one workload, as known to one node's kube-proxy rules or to one ingress controller pod.
+#[derive(Clone, Debug, Default)]
+pub(super) struct EndpointView {
+    /// The endpoints, sorted by pod.
+    endpoints: Vec<(PodId, Endpoint)>,
+    /// Whether the rules have been programmed at least once.
+    synced: bool,
+    /// Whether terminating endpoints are used when no endpoint is ready.
+    falls_back_to_terminating: bool,
+    /// Whether the reject rule is gone but the forwarding rule is not yet in place: see [`NAT_COMMIT_DELAY`].
+    awaits_nat_commit: bool,
+    /// A weighted traffic split: the pods of this ReplicaSet get this percentage.
+    traffic_split: Option<(SetId, u32)>,
+}
+
+/// Delay between committing the filter table, which removes the reject rule of a Service without endpoints, and
+/// committing the nat table, which adds the first endpoint. kube-proxy passes both tables to one `iptables-restore`,
+/// filter first, and each is committed separately (`pkg/proxy/iptables/proxier.go`, syncProxyRules). A connection
+/// opened in between is black-holed. Estimate: such a restore takes 10 to 20 ms.
+pub(super) const NAT_COMMIT_DELAY: Dist = Dist::Uniform { low: Span::millis(4), high: Span::millis(12) };
+
+impl EndpointView {
+    /// Builds a router's view of the workload at a revision. Routers use only ready endpoints.
+    fn for_ingress_controller(app: AppId, at: Revision, pods: &mut PodsByApp, ctx: &Ctx<'_>) -> EndpointView {
+        let (endpoints, weight) = (pods.endpoints(app, at, ctx), traffic_split(app, at, ctx));
+        EndpointView {
+            endpoints,
+            synced: at != Revision(0),
+            falls_back_to_terminating: false,
+            awaits_nat_commit: false,
+            traffic_split: weight,
+        }
+    }
+    /// Builds a node's rules for the workload at a revision.
+    fn for_node(node: NodeId, app: AppId, at: Revision, pods: &mut PodsByApp, ctx: &Ctx<'_>) -> EndpointView {
+        EndpointView {
+            falls_back_to_terminating: uses_terminating_endpoints(node, ctx),
+            ..EndpointView::for_ingress_controller(app, at, pods, ctx)
+        }
+    }
+    /// Whether the rules have been programmed at least once.
+    pub(super) fn is_synced(&self) -> bool {
+        self.synced
+    }
+    /// Calls `visit` with each eligible endpoint and its fraction of new connections. `pod_filter` filters the pods.
+    pub(super) fn for_each_endpoint_share(
+        &self,
+        pod_filter: impl Fn(PodId) -> bool,
+        replica_set_of: impl Fn(PodId) -> SetId,
+        mut visit: impl FnMut(PodId, f64),
+    ) {
+        if self.traffic_split.is_some() {
+            for (part, pods) in self.weighted_pod_groups(pod_filter, replica_set_of) {
+                let even = part / pods.len() as f64;
+                pods.into_iter().for_each(|pod| visit(pod, even));
+            }
+            return;
+        }
+        let of = |wanted: Endpoint| {
+            let kind = self.endpoints.iter().filter(move |(_, endpoint)| *endpoint == wanted);
+            kind.map(|(pod, _)| *pod).filter(|pod| pod_filter(*pod))
+        };
+        let falls_back = self.falls_back_to_terminating && of(Endpoint::Ready).next().is_none();
+        let wanted = if falls_back { Endpoint::Terminating } else { Endpoint::Ready };
+        let even = 1.0 / of(wanted).count() as f64;
+        for pod in of(wanted) {
+            visit(pod, even);
+        }
+    }
+    /// Returns each side of a weighted traffic split as `(fraction of new connections, pods)`, or a single side without
+    /// a split. A side with no pods yields its fraction to the other.
+    pub(super) fn weighted_pod_groups(
+        &self,
+        pod_filter: impl Fn(PodId) -> bool,
+        replica_set_of: impl Fn(PodId) -> SetId,
+    ) -> Vec<(f64, Vec<PodId>)> {
+        let pods = self.eligible_pods(pod_filter);
+        let (inside, outside, percent) = match self.traffic_split {
+            None => (pods, Vec::new(), 100),
+            Some((heavy, percent)) => {
+                let (inside, outside): (Vec<PodId>, Vec<PodId>) =
+                    pods.into_iter().partition(|pod| replica_set_of(*pod) == heavy);
+                (inside, outside, percent.min(100))
+            }
+        };
+        let percent = match (inside.is_empty(), outside.is_empty()) {
+            (true, _) => 0,
+            (false, true) => 100,
+            (false, false) => percent,
+        };
+        let side = |percent: u32, pods: Vec<PodId>| {
+            (percent > 0 && !pods.is_empty()).then_some((f64::from(percent) / 100.0, pods))
+        };
+        [side(percent, inside), side(100 - percent, outside)].into_iter().flatten().collect()
+    }
+    /// Returns the pods that can receive new connections, among those that `pod_filter` accepts.
+    fn eligible_pods(&self, pod_filter: impl Fn(PodId) -> bool) -> Vec<PodId> {
+        let of = |wanted: Endpoint| {
+            let kind = self.endpoints.iter().filter(move |(_, endpoint)| *endpoint == wanted);
+            kind.map(|(pod, _)| *pod).filter(|pod| pod_filter(*pod)).collect::<Vec<PodId>>()
+        };
+        let ready = of(Endpoint::Ready);
+        if ready.is_empty() && self.falls_back_to_terminating { of(Endpoint::Terminating) } else { ready }
+    }
+    /// Whether new connections are spread evenly over all ready pods.
+    pub(super) fn is_evenly_weighted(&self) -> bool {
+        self.synced && !self.awaits_nat_commit && self.traffic_split.is_none()
+    }
+    /// Returns the number of ready and terminating endpoints.
+    pub(super) fn endpoint_count(&self) -> usize {
+        self.endpoints.len()
+    }
+    /// Returns the terminating endpoints that the rules still know but do not choose, because there are ready ones.
+    pub(super) fn unused_terminating_pods(&self) -> impl Iterator<Item = PodId> + '_ {
+        let are_unused =
+            self.falls_back_to_terminating && self.endpoints.iter().any(|(_, endpoint)| *endpoint == Endpoint::Ready);
+        let unused =
+            self.endpoints.iter().filter(move |(_, endpoint)| are_unused && *endpoint == Endpoint::Terminating);
+        unused.map(|(pod, _)| *pod)
+    }
+    /// Whether the pod is a ready endpoint in these rules.
+    pub(super) fn has_ready_endpoint(&self, pod: PodId) -> bool {
+        let place = self.endpoints.binary_search_by_key(&pod, |(pod, _)| *pod);
+        place.is_ok_and(|place| self.endpoints[place].1 == Endpoint::Ready)
+    }
+    /// Whether kube-proxy is between its filter and nat commits, so new connections are neither rejected nor forwarded.
+    pub(super) fn awaits_nat_commit(&self) -> bool {
+        self.awaits_nat_commit
+    }
+    fn has_no_usable_endpoint(&self) -> bool {
+        let named = |(_, endpoint): &(PodId, Endpoint)| match endpoint {
+            Endpoint::Ready => true,
+            Endpoint::Terminating => self.falls_back_to_terminating,
+            Endpoint::Absent => false,
+        };
+        !self.endpoints.iter().any(named)
+    }
+    fn set_endpoint(&mut self, pod: PodId, endpoint: Endpoint) {
+        match (self.endpoints.binary_search_by_key(&pod, |(pod, _)| *pod), endpoint) {
+            (Ok(place), Endpoint::Absent) => {
+                self.endpoints.remove(place);
+            }
+            (Ok(place), Endpoint::Ready | Endpoint::Terminating) => self.endpoints[place].1 = endpoint,
+            (Err(_), Endpoint::Absent) => {}
+            (Err(place), Endpoint::Ready | Endpoint::Terminating) => self.endpoints.insert(place, (pod, endpoint)),
+        }
+    }
+}
+
+impl RoutingTables {
+    /// Returns the node's rules for the workload, if they are tracked.
+    pub(super) fn node_view(&self, node: NodeId, app: AppId) -> Option<&EndpointView> {
+        self.tracked_rules(node, app).map(|kept| &kept.view)
+    }
+    /// Starts tracking the node's rules for the workload, subscribes `group` to them and returns them.
+    pub(super) fn track_rules(&mut self, node: NodeId, app: AppId, group: GroupId, ctx: &Ctx<'_>) -> &EndpointView {
+        while self.rules.len() <= app.index() {
+            self.rules.push(CopyOnWrite::default());
+        }
+        if self.tracked_rules(node, app).is_none_or(|kept| kept.client_groups.binary_search(&group).is_err()) {
+            self.nodes.entry(node, NodeRuleIndex::default()).apps.set_membership(app, true);
+            let kept = self.rules[app].entry(node).or_insert_with(|| {
+                let view = EndpointView::for_node(node, app, ctx.rules.revision(node), &mut self.pods, ctx);
+                TrackedProxyRules { view, client_groups: Vec::new(), last_sync_kept_destinations: false }
+            });
+            kept.client_groups.insert(kept.client_groups.partition_point(|other| *other < group), group);
+        }
+        &self.rules[app][&node].view
+    }
+    /// Returns a router pod's routes to the workload, if they are tracked.
+    pub(super) fn ingress_view(&self, ingress_pod: PodId, app: AppId) -> Option<&EndpointView> {
+        self.routes.get(&(ingress_pod, app))
+    }
+    /// Starts tracking a router pod's routes to the workload and subscribes `group` to them.
+    pub(super) fn track_ingress_routes(&mut self, ingress_pod: PodId, app: AppId, group: GroupId, ctx: &Ctx<'_>) {
+        let passing = self.groups_by_route.entry((ingress_pod, app)).or_default();
+        if let Err(place) = passing.binary_search(&group) {
+            passing.insert(place, group);
+        }
+        let follows = self.ingress_revisions.get(&ingress_pod).copied().unwrap_or(Revision(0));
+        self.routes
+            .entry((ingress_pod, app))
+            .or_insert_with(|| EndpointView::for_ingress_controller(app, follows, &mut self.pods, ctx));
+    }
+    /// Returns the client groups whose requests pass through the router pod.
+    pub(super) fn client_groups_through(&self, ingress_pod: PodId) -> Vec<GroupId> {
+        let all = self.groups_by_route.range((ingress_pod, AppId(0))..=(ingress_pod, AppId(u32::MAX)));
+        let mut groups: Vec<GroupId> = all.flat_map(|(_, groups)| groups.iter().copied()).collect();
+        groups.sort_unstable();
+        groups.dedup();
+        groups
+    }
+    /// Updates a router pod's routes to EndpointSlice revision `to`.
+    pub(super) fn update_ingress_routes(&mut self, ingress_pod: PodId, to: Revision, ctx: &Ctx<'_>) {
+        let from = self.ingress_revisions.insert(ingress_pod, to).unwrap_or(Revision(0));
+        let resumes = from != Revision(0) && ctx.store.reaches_back(from);
+        for ((_, app), view) in self.routes.range_mut((ingress_pod, AppId(0))..=(ingress_pod, AppId(u32::MAX))) {
+            if !resumes {
+                *view = EndpointView::for_ingress_controller(*app, to, &mut self.pods, ctx);
+                continue;
+            }
+            let of_app = |pod: &PodId| ctx.store.pods().app(*pod) == *app;
+            for pod in ctx.store.endpoints_touched(from, to).filter(of_app) {
+                view.set_endpoint(pod, ctx.store.pods().endpoint_at(pod, to));
+                view.traffic_split = traffic_split(*app, to, ctx);
+            }
+        }
+    }
+    /// Discards the rules of a node that has lost power. They are rebuilt when next needed.
+    pub(super) fn forget_node(&mut self, node: NodeId) {
+        for app in std::mem::take(self.nodes.entry(node, NodeRuleIndex::default())).apps.iter() {
+            self.rules[app].remove(&node);
+        }
+    }
+    /// Sets `changes.groups` to the client groups that use the node's rules for any of `changes.apps`.
+    fn fill_affected_client_groups(&self, node: NodeId, changes: &mut RuleChanges) {
+        changes.groups.clear();
+        changes.groups.extend(
+            changes.apps.iter().filter_map(|app| self.tracked_rules(node, *app)).flat_map(|kept| &kept.client_groups),
+        );
+        changes.groups.sort_unstable();
+        changes.groups.dedup();
+    }
+    /// Fills `changes` with what changes on the node between EndpointSlice revisions `from` and `to`.
+    pub(super) fn collect_proxy_rule_changes(
+        &self,
+        node: NodeId,
+        from: Revision,
+        to: Revision,
+        changes: &mut RuleChanges,
+        ctx: &Ctx<'_>,
+    ) {
+        changes.apps.clear();
+        changes.pods.clear();
+        match self.nodes.get(node) {
+            None => {}
+            Some(rules) if from == Revision(0) => changes.apps.extend(rules.apps.iter()),
+            Some(rules) => {
+                let touched = ctx.store.endpoints_touched(from, to).map(|pod| (ctx.store.pods().app(pod), pod));
+                changes.pods.extend(touched.filter(|(app, _)| rules.apps.contains(*app)));
+                changes.pods.sort_unstable();
+                changes.apps.extend(changes.pods.iter().map(|(app, _)| *app));
+                changes.apps.dedup();
+            }
+        }
+        self.fill_affected_client_groups(node, changes);
+    }
+    /// Updates the node's rules from EndpointSlice revision `from` to `to`. `changes` is the result of
+    /// [`RoutingTables::collect_proxy_rule_changes`]. Returns whether any workload gains its first endpoint.
+    pub(super) fn update_rules(
+        &mut self,
+        node: NodeId,
+        changes: &RuleChanges,
+        from: Revision,
+        to: Revision,
+        ctx: &Ctx<'_>,
+    ) -> bool {
+        let (pods, touched, falls_back) = (ctx.store.pods(), &changes.pods, uses_terminating_endpoints(node, ctx));
+        let mut gains_first = false;
+        for &app in &changes.apps {
+            let Some(TrackedProxyRules { view, last_sync_kept_destinations: same_picks, .. }) =
+                self.rules[app].get_mut(&node)
+            else {
+                continue;
+            };
+            if from == Revision(0) {
+                (*view, *same_picks) = (EndpointView::for_node(node, app, to, &mut self.pods, ctx), false);
+                continue;
+            }
+            let was_rejecting = view.awaits_nat_commit || view.has_no_usable_endpoint();
+            *same_picks =
+                view.is_evenly_weighted() && view.endpoints.iter().any(|(_, endpoint)| *endpoint == Endpoint::Ready);
+            (view.falls_back_to_terminating, view.traffic_split) = (falls_back, traffic_split(app, to, ctx));
+            let own = &touched[touched.partition_point(|(other, _)| *other < app)..];
+            for &(_, pod) in own.iter().take_while(|(other, _)| *other == app) {
+                let endpoint = pods.endpoint_at(pod, to);
+                *same_picks = *same_picks
+                    && view.traffic_split.is_none()
+                    && view.has_ready_endpoint(pod) == (endpoint == Endpoint::Ready);
+                view.set_endpoint(pod, endpoint);
+            }
+            // An eBPF proxy has no iptables filter and nat tables, so it has no gap between their commits.
+            view.awaits_nat_commit =
+                was_rejecting && !view.has_no_usable_endpoint() && !ctx.store.layout().network.has_ebpf_proxy;
+            if view.awaits_nat_commit {
+                self.nodes[node].awaiting_nat_commit.push(app);
+                gains_first = true;
+            }
+        }
+        gains_first
+    }
+    /// Whether the last sync left the destinations of the node's new connections to the workload unchanged.
+    pub(super) fn last_sync_kept_destinations(&self, node: NodeId, app: AppId) -> bool {
+        self.tracked_rules(node, app).is_some_and(|kept| kept.last_sync_kept_destinations)
+    }
+    /// Returns the workloads whose rules on the node are between the filter and nat commits, with their client groups.
+    pub(super) fn changes_awaiting_nat_commit(&self, node: NodeId) -> RuleChanges {
+        let mut apps = self.nodes.get(node).map_or_else(Vec::new, |rules| rules.awaiting_nat_commit.clone());
+        apps.retain(|app| self.node_view(node, *app).is_some_and(EndpointView::awaits_nat_commit));
+        let mut changes = RuleChanges { apps, ..RuleChanges::default() };
+        self.fill_affected_client_groups(node, &mut changes);
+        changes
+    }
+    /// Records that the node's nat table has been committed, so its rules forward connections.
+    pub(super) fn commit_nat_table(&mut self, node: NodeId) {
+        for app in self.nodes.entry(node, NodeRuleIndex::default()).awaiting_nat_commit.drain(..) {
+            self.rules[app].entry(node).and_modify(|kept| kept.view.awaits_nat_commit = false);
+        }
+    }
+    fn tracked_rules(&self, node: NodeId, app: AppId) -> Option<&TrackedProxyRules> {
+        self.rules.get(app)?.get(&node)
+    }
+}
+
+/// Whether the node's kube-proxy falls back to terminating endpoints. kube-proxy has the same version as its node.
+fn uses_terminating_endpoints(node: NodeId, ctx: &Ctx<'_>) -> bool {
+    Behaviour::of(ctx.store.nodes().now(node).version).terminating_endpoints
+}
+
+/// Returns the workload's weighted traffic split at a revision, as `(ReplicaSet, percentage)`.
+fn traffic_split(app: AppId, at: Revision, ctx: &Ctx<'_>) -> Option<(SetId, u32)> {
+    ctx.store.routes().at(app, at).and_then(|route| route.weight)
+}

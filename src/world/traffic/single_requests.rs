@@ -1,0 +1,589 @@
+//! Simulates requests one by one. Used for queues and retry budgets, and as the reference for the faster mode that only
+//! counts requests per time interval.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use super::TrafficEvent;
+use super::backends::Backends;
+use super::connect_outcomes::ConnectionPath;
+use super::groups::{ClientGroup, ClientLocation, SimulationMode};
+use super::interruptions::{InFlightOutcome, Interruption, RequestStage, in_flight_outcome};
+use super::interval_outcomes::failure_detection_delay;
+use super::ledger::Ledger;
+use super::mru_pool::CheckoutResult;
+use super::service_time::service_time_dist;
+use super::time_at_risk::LossRisk;
+use crate::base::{Ratio, Span, Time};
+use crate::engine::{Draw, Timer};
+use crate::world::ids::{GroupId, NodeId, PodId};
+use crate::world::messages::effects::Ctx;
+use crate::world::messages::event::Event;
+use crate::world::messages::fact::{Fact, Loss};
+use crate::world::purpose::Purpose;
+use crate::world::spec::Connections;
+use crate::world::tables::targets::Target;
+
+/// A client group's individually simulated requests that are in flight or waiting for a retry.
+#[derive(Clone, Debug, Default)]
+pub(super) struct SingleRequests {
+    slots: Vec<RequestSlot>,
+    free_slots: Vec<u32>,
+    /// Total requests sent. Also used as the key of each request's random samples.
+    sent: u64,
+    /// Requests sent since the rate changed.
+    sent_since_rate_change: u64,
+    /// Total retries made, for the retry budget.
+    retried: u64,
+    arrival_timer: Timer,
+    arrival_scheduled: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct RequestSlot {
+    generation: u32,
+    request: Option<SingleRequest>,
+}
+
+/// One individually simulated request.
+#[derive(Clone, Copy, Debug)]
+struct SingleRequest {
+    sequence_number: u64,
+    location: ClientLocation,
+    started_at: Time,
+    retries_left: u32,
+    state: RequestState,
+    /// The front-tier pod (such as an ingress controller) that the request passes through.
+    proxy_pod: Option<PodId>,
+    /// The node whose kube-proxy rules selected the pod.
+    routing_node: Option<NodeId>,
+    /// The connection that the request holds and returns when it completes. Set only for unbounded pools.
+    path: Option<ConnectionPath>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum RequestState {
+    /// The pod is processing the request.
+    Processing(PodId),
+    /// The request is waiting in the pod's queue.
+    Queued(PodId),
+    /// The request's new connection is black-holed. It waits until another connection becomes idle or it times out.
+    Connecting(Option<PodId>),
+    /// The last attempt failed, and the request is waiting for its retry.
+    Failed,
+}
+
+impl SingleRequest {
+    /// Whether the request is in flight through this load balancer target.
+    fn goes_through(&self, target: Target) -> bool {
+        let (RequestState::Processing(pod) | RequestState::Queued(pod)) = self.state else { return false };
+        ConnectionPath { via: self.routing_node, pod: self.proxy_pod.unwrap_or(pod) }.goes_through(target)
+    }
+}
+
+/// The connection that a request uses and the pod that finally serves it.
+#[derive(Clone, Copy)]
+struct RequestRoute {
+    path: ConnectionPath,
+    /// The pod that serves the request. Differs from `path.pod` if that pod proxies the request to a backend.
+    pod: PodId,
+}
+
+/// Identifies a request by client group, slab index and slab generation.
+pub(super) type SingleRequestId = (GroupId, u32, u32);
+
+/// The busy-worker count and request queue of a pod with a concurrency limit.
+#[derive(Clone, Debug, Default)]
+pub(super) struct PodRequestQueue {
+    pub(super) busy_workers: u32,
+    queue: VecDeque<SingleRequestId>,
+}
+
+/// The request queues of all pods with a concurrency limit.
+pub(super) type PodQueues = BTreeMap<PodId, PodRequestQueue>;
+
+impl SingleRequests {
+    fn insert(&mut self, request: SingleRequest) -> (u32, u32) {
+        let place = self.free_slots.pop().unwrap_or_else(|| {
+            self.slots.push(RequestSlot { generation: 0, request: None });
+            self.slots.len() as u32 - 1
+        });
+        let slab = &mut self.slots[place as usize];
+        slab.generation = slab.generation.wrapping_add(1);
+        slab.request = Some(request);
+        (place, slab.generation)
+    }
+    fn get(&self, slot_index: u32, generation: u32) -> Option<SingleRequest> {
+        self.slots.get(slot_index as usize).filter(|slab| slab.generation == generation).and_then(|slab| slab.request)
+    }
+    fn remove(&mut self, slot_index: u32) {
+        let slab = &mut self.slots[slot_index as usize];
+        slab.request = None;
+        slab.generation = slab.generation.wrapping_add(1);
+        self.free_slots.push(slot_index);
+    }
+    fn take_where(&mut self, predicate: impl Fn(&SingleRequest) -> bool) -> Vec<SingleRequest> {
+        let of = |slab: &RequestSlot| slab.request.filter(|call| predicate(call));
+        let found: Vec<(u32, SingleRequest)> =
+            self.slots.iter().enumerate().filter_map(|(place, slab)| Some((place as u32, of(slab)?))).collect();
+        found.iter().for_each(|(place, _)| self.remove(*place));
+        found.into_iter().map(|(_, call)| call).collect()
+    }
+    /// Whether any request is in flight to or through the pod.
+    pub(super) fn any_in_flight_at_pod(&self, pod: PodId) -> bool {
+        let at = |call: &SingleRequest| match call.state {
+            RequestState::Processing(on) | RequestState::Queued(on) | RequestState::Connecting(Some(on))
+                if on == pod =>
+            {
+                true
+            }
+            RequestState::Failed => false,
+            RequestState::Processing(_) | RequestState::Queued(_) | RequestState::Connecting(_) => {
+                call.proxy_pod == Some(pod)
+            }
+        };
+        self.slots.iter().any(|slab| slab.request.as_ref().is_some_and(at))
+    }
+    /// Whether any of the client's requests holds a pooled connection.
+    fn holds_connection(&self, location: ClientLocation) -> bool {
+        let holds = |call: &SingleRequest| {
+            call.location == location && call.path.is_some() && call.state != RequestState::Failed
+        };
+        self.slots.iter().any(|slab| slab.request.as_ref().is_some_and(holds))
+    }
+    /// Removes and returns the client's oldest request that is waiting for a connection.
+    fn take_oldest_connecting(&mut self, location: ClientLocation) -> Option<SingleRequest> {
+        let opening = |slab: &RequestSlot| {
+            slab.request.filter(|it| it.location == location && matches!(it.state, RequestState::Connecting(_)))
+        };
+        let found = self.slots.iter().enumerate().filter_map(|(place, slab)| Some((opening(slab)?, place as u32)));
+        let (call, place) = found.min_by_key(|(call, _)| call.sequence_number)?;
+        self.remove(place);
+        Some(call)
+    }
+    /// Drops all of the client's requests and returns how many there were.
+    pub(super) fn drop_requests_of_client(&mut self, location: ClientLocation) -> u64 {
+        self.take_where(|call| call.location == location).len() as u64
+    }
+}
+
+impl ClientGroup {
+    /// Schedules the next arrival if the group's requests are simulated individually and none is scheduled.
+    pub(super) fn start_arrivals(&mut self, ctx: &mut Ctx<'_>) {
+        if self.mode == SimulationMode::PerRequest && !self.single_requests.arrival_scheduled {
+            self.schedule_next_arrival(ctx);
+        }
+    }
+    /// Reschedules the next arrival after the request rate has changed.
+    pub(super) fn reschedule_arrival(&mut self, ctx: &mut Ctx<'_>) {
+        if self.mode == SimulationMode::PerRequest {
+            self.single_requests.sent_since_rate_change = 0;
+            self.schedule_next_arrival(ctx);
+        }
+    }
+    fn schedule_next_arrival(&mut self, ctx: &mut Ctx<'_>) {
+        let mut draw = ctx.draw(Purpose::Arrivals, self.name, self.single_requests.sent + 1);
+        let arrivals = ctx.spec.groups[self.id].arrivals;
+        let next = self.arrival_process.next_arrival(
+            arrivals,
+            ctx.now,
+            self.single_requests.sent_since_rate_change,
+            &mut draw,
+        );
+        self.single_requests.arrival_scheduled = next.is_some();
+        let generation = self.single_requests.arrival_timer.arm();
+        if let Some(at) = next {
+            ctx.at(at, Event::Traffic(TrafficEvent::Arrives { group: self.id, generation }));
+        }
+    }
+
+    /// Sends one request and schedules the next arrival.
+    pub(super) fn on_arrival(
+        &mut self,
+        generation: crate::engine::Generation,
+        backends: &Backends,
+        queues: &mut PodQueues,
+        ledger: &mut Ledger,
+        ctx: &mut Ctx<'_>,
+    ) {
+        if !self.single_requests.arrival_timer.is_current(generation) {
+            return;
+        }
+        self.single_requests.sent += 1;
+        self.single_requests.sent_since_rate_change += 1;
+        let number = self.single_requests.sent;
+        self.schedule_next_arrival(ctx);
+        if self.clients.is_empty() {
+            return;
+        }
+        ledger.sent += 1;
+        ledger.in_flight += 1;
+        self.attempt_request(number, ctx.spec.groups[self.id].retries, backends, queues, ledger, ctx);
+    }
+
+    /// Makes one attempt at a request that is already counted as in flight. `retries_left` is the number of retries
+    /// left.
+    fn attempt_request(
+        &mut self,
+        request_number: u64,
+        retries_left: u32,
+        backends: &Backends,
+        queues: &mut PodQueues,
+        ledger: &mut Ledger,
+        ctx: &mut Ctx<'_>,
+    ) {
+        self.open_initial_connections(backends, ctx);
+        ledger.attempts += 1;
+        let mut draw = ctx.draw(Purpose::Outcomes, self.name.part(u64::from(retries_left)), request_number);
+        let place = draw.below(self.clients.len() as u64) as usize;
+        let idempotent = ctx.spec.groups[self.id].idempotent;
+        let connects = self.connects_per_client_per_sec(ctx);
+        let client = &mut self.clients[place];
+        let picks = client
+            .connect_outcomes_between(ctx.now, ctx.now + CONNTRACK_SAMPLE_WINDOW, backends)
+            .with_path_per_lb_target(backends)
+            .into_owned();
+        let location = client.location;
+        // Only requests from unbounded pools hold a connection, so skip the scan for other connection modes.
+        let last_used = ctx.spec.groups[self.id].connections == Connections::LastUsed;
+        let holds = last_used && self.single_requests.holds_connection(location);
+        let (got, chance) = client.pool.send_one_request(&picks, backends, idempotent, holds, &mut draw);
+        // An attempt misrouted by a stale conntrack entry adds no new entry: its source port already has one.
+        let is_hole = |pod: PodId| client.black_holed_pods.iter().any(|(hole, _)| *hole == pod);
+        if let (
+            CheckoutResult::Failed((Some(pod), Loss::BlackHole)) | CheckoutResult::WaitsForIdle((Some(pod), _)),
+            Some(_),
+        ) = (got, location.node())
+            && is_hole(pod)
+        {
+            client.stale_conntrack.record_attempt(pod, ctx.now, connects);
+        }
+        self.update_client_outcome_odds(place, backends, ctx);
+        self.update_traffic_split(backends);
+        if retries_left == 0 {
+            ledger.expected_lost += chance + (1.0 - chance) * self.downstream_loss_fraction();
+        }
+        let call = SingleRequest {
+            sequence_number: request_number,
+            location,
+            started_at: ctx.now,
+            retries_left,
+            state: RequestState::Failed,
+            proxy_pod: None,
+            routing_node: None,
+            path: None,
+        };
+        match got {
+            CheckoutResult::Failed(risk) => self.on_attempt_failed(risk, call, ledger, ctx),
+            CheckoutResult::Acquired(path) => match self.sample_answering_pod(path.pod, backends, &mut draw) {
+                Err(risk) => self.on_attempt_failed(risk, call, ledger, ctx),
+                Ok(pod) => self.begin_service(RequestRoute { path, pod }, call, backends, queues, ledger, ctx),
+            },
+            CheckoutResult::WaitsForIdle((pod, _)) => {
+                let (place, generation) =
+                    self.single_requests.insert(SingleRequest { state: RequestState::Connecting(pod), ..call });
+                let timeout = ctx.spec.groups[self.id].timeout;
+                let gives_up = TrafficEvent::GivesUp { group: self.id, call: place, generation };
+                ctx.after(timeout, Event::Traffic(gives_up));
+            }
+        }
+    }
+
+    /// Returns the new connections per second per client. Keep-alive connections are rare enough to count as zero.
+    fn connects_per_client_per_sec(&self, ctx: &Ctx<'_>) -> f64 {
+        match ctx.spec.groups[self.id].connections {
+            Connections::New => self.arrival_process.rate.as_f64() / self.clients.len() as f64,
+            Connections::KeptAlive { .. } | Connections::LastUsed | Connections::Stream { .. } => 0.0,
+        }
+    }
+
+    fn begin_service(
+        &mut self,
+        route: RequestRoute,
+        request: SingleRequest,
+        backends: &Backends,
+        queues: &mut PodQueues,
+        ledger: &mut Ledger,
+        ctx: &mut Ctx<'_>,
+    ) {
+        let RequestRoute { path, pod } = route;
+        let spec = &ctx.spec.groups[self.id];
+        let timeout = spec.timeout;
+        let front = self.proxy_tier.is_some().then_some(path.pod);
+        let held = (spec.connections == Connections::LastUsed).then_some(path);
+        let request = SingleRequest { path: held, proxy_pod: front, routing_node: path.via, ..request };
+        let Some(limit) = ctx.spec.apps[self.backend_workload()].concurrency else {
+            let lasting = self.sample_service_time(pod, request, backends, ctx) + self.front_tier_latency(ctx);
+            if lasting > timeout {
+                ledger.in_flight -= 1;
+                ledger.abandoned += 1;
+                return;
+            }
+            let (place, generation) =
+                self.single_requests.insert(SingleRequest { state: RequestState::Processing(pod), ..request });
+            let answered = TrafficEvent::Answered { group: self.id, call: place, generation };
+            return ctx.after(lasting + ClientGroup::network_delay(ctx), Event::Traffic(answered));
+        };
+        let (place, generation) =
+            self.single_requests.insert(SingleRequest { state: RequestState::Queued(pod), ..request });
+        ctx.after(timeout, Event::Traffic(TrafficEvent::GivesUp { group: self.id, call: place, generation }));
+        let desk = queues.entry(pod).or_default();
+        if desk.busy_workers < limit.max(1) {
+            desk.busy_workers += 1;
+            self.start_processing(pod, place, generation, backends, ctx);
+        } else {
+            desk.queue.push_back((self.id, place, generation));
+        }
+    }
+    fn sample_service_time(&self, pod: PodId, request: SingleRequest, backends: &Backends, ctx: &Ctx<'_>) -> Span {
+        let mut draw: Draw =
+            ctx.draw(Purpose::ServiceTime, self.name.part(u64::from(request.retries_left)), request.sequence_number);
+        let lasting =
+            service_time_dist(&ctx.spec.apps[self.backend_workload()], backends.cpus_contended).sample(&mut draw);
+        let process = &backends.pods[pod];
+        lasting
+            * (u64::from(backends.serving_profile(pod).slowdown_factor)
+                * if process.is_at_full_speed() { 1 } else { 2 })
+    }
+    /// Starts processing a request on the pod. Returns `false` if the client is no longer waiting for it.
+    pub(super) fn start_processing(
+        &mut self,
+        pod: PodId,
+        slot_index: u32,
+        generation: u32,
+        backends: &Backends,
+        ctx: &mut Ctx<'_>,
+    ) -> bool {
+        let Some(call) = self.single_requests.get(slot_index, generation) else { return false };
+        let lasting = self.sample_service_time(pod, call, backends, ctx);
+        let answered_in = lasting + self.front_tier_latency(ctx);
+        let gives_up_at = call.started_at + ctx.spec.groups[self.id].timeout;
+        let in_time = ctx.now + answered_in <= gives_up_at;
+        if let Some(slab) = self.single_requests.slots.get_mut(slot_index as usize)
+            && (in_time || call.started_at == ctx.now)
+        {
+            slab.request = Some(SingleRequest { state: RequestState::Processing(pod), ..call });
+        }
+        if in_time {
+            let answered = TrafficEvent::Answered { group: self.id, call: slot_index, generation };
+            // A request that the pod finishes in time counts as answered, even if the return trip would exceed the
+            // timeout.
+            let back = ctx.now + answered_in + ClientGroup::network_delay(ctx);
+            ctx.at(back.min(gives_up_at - Span::nanos(1)), Event::Traffic(answered));
+        }
+        let process = backends.pods[pod].generation();
+        ctx.after(lasting, Event::Traffic(TrafficEvent::Frees { pod, process }));
+        true
+    }
+
+    /// Completes a request. Its connection returns to the pool or goes to a request that is waiting for one.
+    pub(super) fn complete_request(
+        &mut self,
+        slot_index: u32,
+        generation: u32,
+        backends: &Backends,
+        queues: &mut PodQueues,
+        ledger: &mut Ledger,
+        ctx: &mut Ctx<'_>,
+    ) {
+        let Some(call) = self.single_requests.get(slot_index, generation) else { return };
+        self.single_requests.remove(slot_index);
+        ledger.in_flight -= 1;
+        ledger.ok += 1;
+        let (Some(path), Ok(client)) = (call.path, self.find_client(call.location)) else { return };
+        if !self.clients[client].pool.try_return_to_pool(path, backends) {
+            return;
+        }
+        if let Some(waiting) = self.single_requests.take_oldest_connecting(call.location)
+            && let Some(path) = self.clients[client].pool.pop_most_recent()
+        {
+            let name = self.name.part(u64::from(waiting.retries_left)).part(1);
+            let mut draw = ctx.draw(Purpose::Outcomes, name, waiting.sequence_number);
+            return match self.sample_answering_pod(path.pod, backends, &mut draw) {
+                Ok(pod) => self.begin_service(RequestRoute { path, pod }, waiting, backends, queues, ledger, ctx),
+                Err(risk) => self.on_attempt_failed(risk, waiting, ledger, ctx),
+            };
+        }
+        self.update_client_outcome_odds(client, backends, ctx);
+    }
+    /// Handles a client timeout: the request queued too long, never got a connection, or was processed too slowly.
+    pub(super) fn on_client_timeout(
+        &mut self,
+        slot_index: u32,
+        generation: u32,
+        ledger: &mut Ledger,
+        ctx: &mut Ctx<'_>,
+    ) {
+        let Some(call) = self.single_requests.get(slot_index, generation) else { return };
+        self.single_requests.remove(slot_index);
+        match call.state {
+            RequestState::Queued(pod) => {
+                // Overload depends on the request rate, so the time at risk is the time that this request actually
+                // waited.
+                self.time_at_risk.add_period(call.started_at, ctx.now);
+                let (group, lasting) = (self.id, ctx.now.since(call.started_at));
+                ctx.note(Fact::Exposed { group, pod: Some(pod), loss: Loss::Overload, lasting });
+                if call.retries_left == 0 {
+                    ledger.expected_lost += 1.0;
+                }
+                self.on_attempt_failed((Some(pod), Loss::Overload), call, ledger, ctx);
+            }
+            RequestState::Connecting(pod) => {
+                if call.retries_left == 0 {
+                    ledger.expected_lost += 1.0;
+                }
+                self.on_attempt_failed((pod, Loss::BlackHole), call, ledger, ctx);
+            }
+            RequestState::Processing(_) | RequestState::Failed => {
+                ledger.in_flight -= 1;
+                ledger.abandoned += 1;
+            }
+        }
+    }
+    /// Retries a request whose last attempt failed.
+    pub(super) fn retry_request(
+        &mut self,
+        slot_index: u32,
+        generation: u32,
+        backends: &Backends,
+        queues: &mut PodQueues,
+        ledger: &mut Ledger,
+        ctx: &mut Ctx<'_>,
+    ) {
+        let Some(call) = self.single_requests.get(slot_index, generation) else { return };
+        if self.clients.is_empty() {
+            return;
+        }
+        self.single_requests.remove(slot_index);
+        self.attempt_request(call.sequence_number, call.retries_left, backends, queues, ledger, ctx);
+    }
+
+    /// Handles a failed attempt: schedules a retry if one is allowed, and otherwise counts the request as lost.
+    fn on_attempt_failed(&mut self, risk: LossRisk, request: SingleRequest, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
+        let spec = &ctx.spec.groups[self.id];
+        let (pod, loss) = risk;
+        if request.retries_left > 0
+            && within_retry_budget(spec.retry_budget, self.single_requests.retried, self.single_requests.sent)
+        {
+            self.single_requests.retried += 1;
+            // A request that timed out in the queue has already waited for the timeout.
+            let known = if loss == Loss::Overload { Span::ZERO } else { failure_detection_delay(loss, spec.timeout) };
+            let wait = known + spec.retry_backoff;
+            let again =
+                SingleRequest { retries_left: request.retries_left - 1, state: RequestState::Failed, ..request };
+            let (place, generation) = self.single_requests.insert(again);
+            let retries = TrafficEvent::Retries { group: self.id, call: place, generation };
+            return ctx.after(wait, Event::Traffic(retries));
+        }
+        if request.retries_left > 0 {
+            ledger.expected_lost += 1.0;
+        }
+        ledger.in_flight -= 1;
+        ledger.lost[loss as usize] += 1;
+        ctx.note(Fact::RequestsLost { group: self.id, pod, loss, count: 1, since: request.started_at });
+    }
+
+    /// Applies a pod's shutdown or failure to its individually simulated requests. Actual losses also count as expected
+    /// losses.
+    pub(super) fn interrupt_single_requests_to(
+        &mut self,
+        pod: PodId,
+        interruption: Interruption,
+        ledger: &mut Ledger,
+        ctx: &mut Ctx<'_>,
+    ) {
+        let spec = &ctx.spec.groups[self.id];
+        let (delay, now, tier) = (ClientGroup::network_delay(ctx), ctx.now, self.proxy_tier.clone());
+        let fate_of = |call: &SingleRequest| {
+            let stage = |delay| {
+                if now.since(call.started_at) < delay { RequestStage::InTransit } else { RequestStage::Processing }
+            };
+            match &tier {
+                Some(tier) if call.proxy_pod != Some(pod) => {
+                    tier.outcome_of_backend_failure(interruption, stage(tier.delay_to_backend), spec.idempotent)
+                }
+                Some(_) | None => in_flight_outcome(interruption, stage(delay), spec.connections, spec.idempotent),
+            }
+        };
+        let front = |call: &SingleRequest| call.proxy_pod == Some(pod) && call.state != RequestState::Failed;
+        let here = |call: &SingleRequest| match call.state {
+            RequestState::Processing(on) | RequestState::Queued(on) => on == pod,
+            RequestState::Connecting(_) | RequestState::Failed => false,
+        };
+        let hit = self
+            .single_requests
+            .take_where(|call| (here(call) || front(call)) && fate_of(call) != InFlightOutcome::Unaffected);
+        let hit = hit.into_iter().map(|call| (fate_of(&call), call)).collect();
+        self.apply_single_request_outcomes(Some(pod), hit, ledger, ctx);
+    }
+    /// Applies a load balancer target's failure to the individually simulated requests that went through it.
+    pub(super) fn interrupt_single_requests_via(
+        &mut self,
+        target: Target,
+        interruption: Interruption,
+        ledger: &mut Ledger,
+        ctx: &mut Ctx<'_>,
+    ) {
+        let spec = &ctx.spec.groups[self.id];
+        let (delay, now) = (ClientGroup::network_delay(ctx), ctx.now);
+        let fate_of = |call: &SingleRequest| {
+            let stage =
+                if now.since(call.started_at) < delay { RequestStage::InTransit } else { RequestStage::Processing };
+            in_flight_outcome(interruption, stage, spec.connections, spec.idempotent)
+        };
+        let hit = self
+            .single_requests
+            .take_where(|call| call.location == ClientLocation::Outside && call.goes_through(target));
+        let hit = hit.into_iter().map(|call| (fate_of(&call), call)).collect();
+        self.apply_single_request_outcomes(None, hit, ledger, ctx);
+    }
+    fn apply_single_request_outcomes(
+        &mut self,
+        pod: Option<PodId>,
+        interrupted_requests: Vec<(InFlightOutcome, SingleRequest)>,
+        ledger: &mut Ledger,
+        ctx: &mut Ctx<'_>,
+    ) {
+        for (outcome, call) in interrupted_requests {
+            match outcome {
+                InFlightOutcome::Unaffected => {}
+                InFlightOutcome::Resent => {
+                    let (place, generation) =
+                        self.single_requests.insert(SingleRequest { state: RequestState::Failed, ..call });
+                    ledger.attempts -= 1;
+                    let again = TrafficEvent::Retries { group: self.id, call: place, generation };
+                    ctx.after(Span::ZERO, Event::Traffic(again));
+                }
+                InFlightOutcome::Lost(loss) => {
+                    if call.retries_left == 0 {
+                        ledger.expected_lost += 1.0;
+                    }
+                    self.on_attempt_failed((pod, loss), call, ledger, ctx);
+                }
+            }
+        }
+    }
+    /// Fails the in-flight requests of clients on a node that has lost its network link.
+    pub(super) fn fail_single_requests_from(&mut self, node: NodeId, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
+        for call in self
+            .single_requests
+            .take_where(|call| call.location.node() == Some(node) && call.state != RequestState::Failed)
+        {
+            if call.retries_left == 0 {
+                ledger.expected_lost += 1.0;
+            }
+            self.on_attempt_failed((None, Loss::BlackHole), call, ledger, ctx);
+        }
+    }
+    /// Pops the next request from the pod's queue.
+    pub(super) fn next_in_queue(queues: &mut PodQueues, pod: PodId) -> Option<SingleRequestId> {
+        queues.get_mut(&pod)?.queue.pop_front()
+    }
+}
+
+/// Window over which stale conntrack entries are averaged for a single request.
+const CONNTRACK_SAMPLE_WINDOW: Span = Span::millis(10);
+
+/// Whether the retry budget, a fraction of the requests sent, allows one more retry.
+fn within_retry_budget(budget: Option<Ratio>, retried: u64, sent: u64) -> bool {
+    budget.is_none_or(|share| u128::from(retried + 1) * 1_000_000 <= u128::from(sent) * u128::from(share.ppm()))
+}

@@ -1,0 +1,112 @@
+//! Exposure: the time during which a client group was at risk of dropping requests, independent of its request rate.
+
+use crate::base::{Span, Time};
+use crate::world::ids::{GroupId, PodId};
+use crate::world::messages::fact::{Fact, Loss};
+
+/// A way in which a request can be lost: the pod responsible, if any, and the cause.
+pub(super) type LossRisk = (Option<PodId>, Loss);
+
+/// Returns a single-word sort key consistent with the tuple's `Ord`. Sorting dominates the cost of a large black hole.
+pub(super) fn risk_sort_key((pod, loss): &LossRisk) -> u64 {
+    pod.map_or(0, |pod| u64::from(pod.0) + 1) << 8 | *loss as u64
+}
+
+/// Tracks the time during which a client group was at risk of dropping requests.
+#[derive(Clone, Debug, Default)]
+pub(super) struct TimeAtRisk {
+    /// The ways in which a request can currently be lost, sorted.
+    current_risks: Vec<LossRisk>,
+    at_risk_since: Time,
+    /// Past periods at risk, sorted and disjoint.
+    past_periods: Vec<(Time, Time)>,
+}
+
+impl TimeAtRisk {
+    /// Replaces the current loss risks from `at` on, and emits a trace event for each risk that began or ended.
+    pub(super) fn set_risks(&mut self, group: GroupId, mut risks: Vec<LossRisk>, at: Time, facts: &mut Vec<Fact>) {
+        risks.sort_unstable_by_key(risk_sort_key);
+        risks.dedup();
+        if risks == self.current_risks {
+            return;
+        }
+        for &(pod, loss) in self.current_risks.iter().filter(|risk| risks.binary_search(risk).is_err()) {
+            facts.push(Fact::ExposureEnded { group, pod, loss });
+        }
+        for &(pod, loss) in risks.iter().filter(|risk| self.current_risks.binary_search(risk).is_err()) {
+            facts.push(Fact::ExposureBegan { group, pod, loss });
+        }
+        if self.current_risks.is_empty() {
+            self.at_risk_since = at;
+        } else if risks.is_empty() {
+            self.add_period(self.at_risk_since, at);
+        }
+        self.current_risks = risks;
+    }
+
+    /// Records that requests sent between `from` and `to` were at risk, merging overlapping periods.
+    pub(super) fn add_period(&mut self, mut from: Time, mut to: Time) {
+        if from >= to {
+            return;
+        }
+        let first = self.past_periods.partition_point(|(_, end)| *end < from);
+        let after = self.past_periods.partition_point(|(start, _)| *start <= to);
+        if first < after {
+            from = from.min(self.past_periods[first].0);
+            to = to.max(self.past_periods[after - 1].1);
+        }
+        self.past_periods.splice(first..after, [(from, to)]);
+    }
+
+    /// Returns the total time at risk, including a period that is still open at `at`.
+    pub(super) fn total(&self, at: Time) -> Span {
+        let past = |from: Time, to: Time| to.since(from);
+        if self.current_risks.is_empty() {
+            return self.past_periods.iter().map(|(from, to)| past(*from, *to)).sum();
+        }
+        let mut with_now = self.clone();
+        with_now.add_period(self.at_risk_since, at);
+        with_now.past_periods.iter().map(|(from, to)| past(*from, *to)).sum()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at_secs(secs: u64) -> Time {
+        Time::ZERO + Span::secs(secs)
+    }
+
+    #[test]
+    fn the_risk_sort_key_is_consistent_with_ord() {
+        let pods = [None, Some(PodId(0)), Some(PodId(1)), Some(PodId(u32::MAX))];
+        let all: Vec<LossRisk> = pods.into_iter().flat_map(|pod| Loss::ALL.map(|loss| (pod, loss))).collect();
+        for (one, other) in all.iter().flat_map(|one| all.iter().map(move |other| (one, other))) {
+            assert_eq!(risk_sort_key(one).cmp(&risk_sort_key(other)), one.cmp(other), "{one:?} {other:?}");
+        }
+    }
+
+    #[test]
+    fn overlapping_periods_at_risk_count_once() {
+        let mut exposure = TimeAtRisk::default();
+        for (from, to) in [(10, 12), (20, 25), (11, 14), (30, 31), (13, 21), (40, 40)] {
+            exposure.add_period(at_secs(from), at_secs(to));
+        }
+        assert_eq!(exposure.total(at_secs(99)), Span::secs(16));
+    }
+
+    #[test]
+    fn time_at_risk_lasts_from_the_first_risk_to_the_end_of_the_last() {
+        let mut exposure = TimeAtRisk::default();
+        let mut facts = Vec::new();
+        let (refused, hole) = ((Some(PodId(1)), Loss::Refused), (Some(PodId(1)), Loss::BlackHole));
+        exposure.set_risks(GroupId(0), vec![refused], at_secs(5), &mut facts);
+        exposure.set_risks(GroupId(0), vec![hole], at_secs(7), &mut facts);
+        assert_eq!(exposure.total(at_secs(9)), Span::secs(4));
+        exposure.add_period(at_secs(4), at_secs(5));
+        exposure.set_risks(GroupId(0), vec![], at_secs(10), &mut facts);
+        assert_eq!(exposure.total(at_secs(99)), Span::secs(6));
+        assert_eq!(facts.len(), 4);
+    }
+}
