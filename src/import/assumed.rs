@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use super::node_sizing;
-use super::tables::{Origin, ScenarioTable, TomlLine, toml_string};
+use super::apps::scheduling::node_sizing;
+use super::output::tables::{Origin, ScenarioTable, TomlLine, toml_string};
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Sources, Value, ValueKind, parse};
 
@@ -105,7 +105,7 @@ pub(super) fn render_assumptions_toml(tables: &[ScenarioTable]) -> String {
     let mut text = if entries.0.is_empty() { String::new() } else { ASSUMED_TABLE_HEADER_TEXT.to_owned() };
     let entry = |(values, subjects): (&String, &Vec<String>)| match subjects.is_empty() {
         true => format!("{{ {values} }}"),
-        false => format!("{{ {values}, of = {} }}", super::tables::toml_array(subjects.iter().cloned())),
+        false => format!("{{ {values}, of = {} }}", super::output::tables::toml_array(subjects.iter().cloned())),
     };
     for (topic, of_topic) in &entries.0 {
         let _ = writeln!(text, "{topic} = [{}]", of_topic.iter().map(entry).collect::<Vec<_>>().join(", "));

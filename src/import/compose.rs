@@ -1,24 +1,25 @@
 //! Converts Kubernetes objects into the tables of a scenario: cluster, node pools, workloads and upgrade strategy.
 
-use super::apps::clients::ClientImportContext;
-use super::apps::lookup::ObjectIndex;
-use super::apps::termination::TerminationContext;
+use super::apps::lifecycle::termination::TerminationContext;
+use super::apps::lifecycle::{mesh, probes, termination};
+use super::apps::network::clients::ClientImportContext;
+use super::apps::network::{addons, clients, clouds, services};
+use super::apps::scheduling::inventory::NodeInventory;
+use super::apps::scheduling::{affinity, live, node_sizing, placement, pod, quotas, volumes};
 use super::apps::{
-    App, WorkloadKind, addons, affinity, clients, clouds, custom_resources, eviction_annotations, live, mesh,
-    operator_workloads, pdbs, placement, pod, probes, quotas, role_evidence, rollout, scaling, services, termination,
-    volumes, webhooks, workloads,
+    App, WorkloadKind, custom_resources, eviction_annotations, operator_workloads, pdbs, role_evidence, rollout,
+    scaling, webhooks, workloads,
 };
 use super::cluster::{self, Cluster, NodePool};
 use super::facts::FactsByWorkload;
 use super::fields;
-use super::inventory::NodeInventory;
 use super::message::{Message, code};
-use super::node_sizing;
 use super::objects::Object;
+use super::objects::lookup::ObjectIndex;
+use super::output::tables::{Origin, ScenarioTable, Sourced, toml_string};
 use super::patch::{InspectInputFn, ResolvedInput};
 use super::profiles::Profiles;
-use super::tables::{Origin, ScenarioTable, Sourced, toml_string};
-use super::tree::YamlRef;
+use super::syntax::tree::YamlRef;
 use super::upgrade_plan::{self, UpgradeRequest, start_version};
 use super::workload::{self, Workload};
 use crate::base::Version;
@@ -168,7 +169,7 @@ fn no_traffic_warning(apps: &[App<'_>]) -> Option<Message> {
 
 /// Appends the workloads that stand for operators' custom resources, and gives each a unique name.
 fn add_operator_workloads<'a>(apps: &mut Vec<App<'a>>, operator_workloads: Vec<App<'a>>) {
-    let mut names = super::naming::UniqueNameAllocator::with_reserved(
+    let mut names = super::output::naming::UniqueNameAllocator::with_reserved(
         &apps.iter().map(|app| app.name.as_str()).collect::<Vec<_>>(),
     );
     for mut app in operator_workloads {

@@ -25,80 +25,47 @@
 
 mod apps;
 mod assumed;
+mod checks;
 mod cluster;
 mod compose;
-mod damaged_objects;
-mod duplicates;
 mod facts;
 mod fields;
-mod gaps;
-mod incomplete_dump;
-mod input;
-mod instance_types;
-mod internal_format;
-mod inventory;
-mod json;
-mod kinds;
-mod kustomize;
-mod lints;
-mod live;
 mod message;
-mod naming;
-mod node_sizing;
 mod objects;
-mod outline;
-mod parse;
+mod output;
 pub(crate) mod patch;
-mod pattern;
-mod pool_tools;
 mod profiles;
-mod quantity;
-mod read;
-mod render;
-mod segments;
-mod selector;
-mod single_cluster;
-mod sleep_action;
-mod sniff;
-mod subprocess;
+mod sources;
 mod summary;
-mod tables;
-mod terraform;
-mod toml_output;
-mod tree;
-mod unrendered;
+mod syntax;
 mod upgrade_plan;
-mod values;
-mod versions;
-mod walk;
 mod workload;
-mod yaml;
 
 #[cfg(test)]
 mod tests;
 
 pub use facts::FACTS_FILE;
-pub use input::Input;
-pub use live::{GATHER, gather_command};
 pub use message::{Message, Unusable, code};
 pub use objects::Wanted;
-pub use pattern::Pattern;
-pub use read::{Files, MAX_BYTES, MAX_FILES};
-pub use selector::Selector;
-pub use sniff::{is_manifests, names_a_kind};
+pub use objects::selector::Selector;
+pub use sources::input::Input;
+pub use sources::live::{GATHER, gather_command};
+pub use sources::read::{Files, MAX_BYTES, MAX_FILES};
+pub use sources::walk::{MAX_ENTRIES, MAX_LEVELS};
 pub use summary::{Counts, Imported};
-pub use walk::{MAX_ENTRIES, MAX_LEVELS};
+pub use syntax::pattern::Pattern;
+pub use syntax::sniff::{is_manifests, names_a_kind};
+pub use syntax::yaml::{MAX_COPIED, MAX_DEPTH, MAX_DOCUMENTS, MAX_WIDTH};
 pub use workload::Workload;
-pub use yaml::{MAX_COPIED, MAX_DEPTH, MAX_DOCUMENTS, MAX_WIDTH};
 
-use tree::YamlRef;
+use syntax::tree::YamlRef;
 
 use crate::base::DynSort;
 use crate::world::spec::WORKLOADS_MAX;
 
 /// Parses a Kubernetes version such as `1.34`, `v1.34.2` or `v1.33.4-gke.100`.
 pub fn version(text: &str) -> Option<crate::base::Version> {
-    versions::parse_version_and_has_patch(text).map(|(version, _)| version)
+    syntax::versions::parse_version_and_has_patch(text).map(|(version, _)| version)
 }
 
 /// Options of an import: the upgrade to simulate, and which objects to include.
@@ -133,15 +100,15 @@ fn import_with_inspector(
     plan.facts = Some(&files.facts);
     let mut objects = objects::filtered_sorted_objects(files, &options.wanted);
     let mut messages = files.messages.clone();
-    messages.extend(damaged_objects::remove_incomplete_objects(&mut objects, files));
-    messages.extend(duplicates::merge_duplicate_objects(&mut objects, files));
+    messages.extend(checks::damaged_objects::remove_incomplete_objects(&mut objects, files));
+    messages.extend(checks::duplicates::merge_duplicate_objects(&mut objects, files));
     check_workload_count_limit(&objects)?;
-    let generated = apps::gateways::generate_data_planes(&objects, &files.profiles);
+    let generated = apps::network::gateways::generate_data_planes(&objects, &files.profiles);
     let mut generated = objects::FlattenedObjects::from_documents(&generated).objects;
-    messages.extend(values::check_field_value_types(&mut objects, files));
-    messages.extend(values::check_field_value_types(&mut generated, files));
-    messages.extend(sleep_action::check_sleep_within_grace_period(&objects, files));
-    messages.extend(single_cluster::ensure_single_cluster(&mut objects, files));
+    messages.extend(checks::values::check_field_value_types(&mut objects, files));
+    messages.extend(checks::values::check_field_value_types(&mut generated, files));
+    messages.extend(checks::sleep_action::check_sleep_within_grace_period(&objects, files));
+    messages.extend(checks::single_cluster::ensure_single_cluster(&mut objects, files));
     if messages.iter().any(|message| message.is_error) {
         return Err(Unusable { messages });
     }
@@ -155,7 +122,7 @@ fn import_with_inspector(
         messages.push(no_objects_error(&messages, !objects.is_empty()));
         return Err(Unusable { messages });
     }
-    let place = |at: YamlRef<'_>| toml_output::format_location(at.location(), &files.file_names);
+    let place = |at: YamlRef<'_>| output::toml_output::format_location(at.location(), &files.file_names);
     let mut composed = compose::build_scenario(
         &objects::merge_with_generated_objects(&objects, generated),
         &plan,
@@ -163,13 +130,13 @@ fn import_with_inspector(
         &place,
         inspect,
     );
-    messages.extend(lints::lint_objects(given, &files.file_names, composed.version));
-    lints::warn_if_no_workloads(&objects, &mut messages);
+    messages.extend(checks::lints::lint_objects(given, &files.file_names, composed.version));
+    checks::lints::warn_if_no_workloads(&objects, &mut messages);
     if files.live_cluster.is_none() {
-        messages.extend(incomplete_dump::missing_kind_warnings(given));
+        messages.extend(checks::incomplete_dump::missing_kind_warnings(given));
     }
     messages.extend(composed.messages.iter().cloned());
-    let gaps = gaps::collect_gaps(&messages, &composed.tables, &files.file_names, &options.wanted);
+    let gaps = output::gaps::collect_gaps(&messages, &composed.tables, &files.file_names, &options.wanted);
     if let Some(head) = composed.tables.first_mut() {
         messages.extend(files.facts.add_accepted_issue_ids(head, &gaps, &composed.workload_names));
     }
@@ -190,7 +157,7 @@ fn import_with_inspector(
 
 /// Rejects input with more workloads than a scenario may have, before the expensive steps run.
 fn check_workload_count_limit(objects: &[objects::Object<'_>]) -> Result<(), Unusable> {
-    let kinds = [kinds::Kind::Deployment, kinds::Kind::StatefulSet, kinds::Kind::DaemonSet];
+    let kinds = [objects::kinds::Kind::Deployment, objects::kinds::Kind::StatefulSet, objects::kinds::Kind::DaemonSet];
     let workloads = objects.iter().filter(|object| kinds.contains(&object.kind)).count();
     if workloads <= WORKLOADS_MAX {
         return Ok(());

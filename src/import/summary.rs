@@ -6,13 +6,13 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::compose::ScenarioDraft;
-use super::gaps::{self, ReportedUnsimulatedInput};
-use super::kinds::Kind;
 use super::message::Message;
 use super::objects::Object;
-use super::read::{Files, SkippedFile};
-use super::tables::{Origin, ScenarioTable};
-use super::toml_output::{format_location, render_scenario};
+use super::objects::kinds::Kind;
+use super::output::gaps::{self, ReportedUnsimulatedInput};
+use super::output::tables::{Origin, ScenarioTable};
+use super::output::toml_output::{format_location, render_scenario};
+use super::sources::read::{Files, SkippedFile};
 use super::workload::Workload;
 
 /// The number of values in an imported scenario, by origin.

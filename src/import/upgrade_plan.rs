@@ -1,12 +1,12 @@
 //! Determines the scenario's name, the start and target versions of the upgrade, and the upgrade strategy.
 
+use super::cluster::pool_tools::{self, DetectedAndChosenStrategy};
 use super::cluster::{Cluster, UpgradeTool, strategies_share_tool_or_provider};
 use super::facts::FactsFile;
-use super::live::ServerVersion;
 use super::message::{Message, code};
-use super::pool_tools::{self, DetectedAndChosenStrategy};
-use super::tables::{Origin, ScenarioTable, Sourced, toml_string};
-use super::versions::{DEFAULT_START_VERSION, next_minor, parse_version_and_has_patch};
+use super::output::tables::{Origin, ScenarioTable, Sourced, toml_string};
+use super::sources::live::ServerVersion;
+use super::syntax::versions::{DEFAULT_START_VERSION, next_minor, parse_version_and_has_patch};
 use crate::base::Version;
 use crate::strategy::catalog;
 
@@ -44,7 +44,7 @@ pub(super) fn top_level_scenario_table(cluster: &Cluster) -> ScenarioTable {
     let mut table = ScenarioTable::new("");
     match &cluster.name {
         Some(name) => {
-            table.add_line("name", toml_string(&super::naming::to_dns_label(&name.value)), name.origin.clone())
+            table.add_line("name", toml_string(&super::output::naming::to_dns_label(&name.value)), name.origin.clone())
         }
         None => table.add_assumed("name", "\"imported\"", "no cluster name found in the input"),
     }

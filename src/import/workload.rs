@@ -1,8 +1,9 @@
 //! Describes the Kubernetes object that each workload of a scenario was imported from.
 
-use super::apps::services::Service;
-use super::apps::termination::serving_containers;
-use super::apps::{App, WorkloadKind, hooks};
+use super::apps::lifecycle::hooks;
+use super::apps::lifecycle::termination::serving_containers;
+use super::apps::network::services::Service;
+use super::apps::{App, WorkloadKind};
 
 /// The Kubernetes object that a workload was imported from.
 #[derive(Clone, Debug, PartialEq, Eq)]

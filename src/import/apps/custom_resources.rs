@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::App;
 use crate::base::CollectBTreeMap;
-use crate::import::gaps::{Gap, UnsimulatedPart};
-use crate::import::kinds::Kind;
 use crate::import::objects::Object;
-use crate::import::tree::YamlRef;
+use crate::import::objects::kinds::Kind;
+use crate::import::output::gaps::{Gap, UnsimulatedPart};
+use crate::import::syntax::tree::YamlRef;
 
 /// Fields that operators use for a pod count.
 const POD_COUNT_FIELDS: [&str; 6] =
@@ -21,7 +21,7 @@ const MAX_POD_FIELD_SEARCH_DEPTH: usize = 3;
 const MACHINE_API_GROUPS: [&str; 3] = ["cluster.x-k8s.io/", "machine.openshift.io/", "machine.sapcloud.io/"];
 
 /// Reports as not simulated each unknown custom resource that declares pods and owns no imported workload.
-pub(in crate::import) fn unsimulated_operator_gaps(objects: &[Object<'_>], apps: &[App<'_>]) -> Vec<Gap> {
+pub(crate) fn unsimulated_operator_gaps(objects: &[Object<'_>], apps: &[App<'_>]) -> Vec<Gap> {
     let owners = workload_owners(objects, apps);
     let gap = |object: &Object<'_>| {
         let at = find_field_declaring_pods(object.yaml.field("spec")?, MAX_POD_FIELD_SEARCH_DEPTH).or_else(|| {

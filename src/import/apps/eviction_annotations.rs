@@ -2,14 +2,14 @@
 
 use super::App;
 use crate::config::quantity::span;
-use crate::import::tables::toml_string;
-use crate::import::tree::YamlRef;
+use crate::import::output::tables::toml_string;
+use crate::import::syntax::tree::YamlRef;
 
 const DO_NOT_DISRUPT_ANNOTATION: &str = "karpenter.sh/do-not-disrupt";
 const SAFE_TO_EVICT_ANNOTATION: &str = "cluster-autoscaler.kubernetes.io/safe-to-evict";
 
 /// Sets `do_not_disrupt` and `safe_to_evict`. An annotation on one live pod counts for all pods of its workload.
-pub(in crate::import) fn import_eviction_annotations(app: &mut App<'_>) {
+pub(crate) fn import_eviction_annotations(app: &mut App<'_>) {
     // Karpenter ignores any value other than "true" or a positive duration.
     let protection = |at: YamlRef<'_>| match at.text()? {
         "true" => Some(("true".to_owned(), at.location())),

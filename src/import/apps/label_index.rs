@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::App;
 use crate::config::selector::{LabelRequirement, Operator, Selector};
-use crate::import::kinds::Kind;
+use crate::import::objects::kinds::Kind;
 
 /// Workload indices by namespace and pod label.
 #[derive(Debug)]

@@ -1,49 +1,24 @@
 //! Converts workloads into `[app.NAME]` tables. Each submodule handles one aspect, such as probes or volumes.
 
-pub(super) mod addons;
-pub(super) mod affinity;
-mod announcements;
-pub(super) mod balancers;
-mod calls;
-mod client_exemptions;
-pub(super) mod clients;
-pub(super) mod clouds;
 pub(super) mod custom_resources;
 pub(super) mod eviction_annotations;
-pub(super) mod gateways;
-mod hook_events;
-pub(super) mod hooks;
 mod label_index;
-mod limit_ranges;
-pub(super) mod live;
-pub(super) mod lookup;
-pub(super) mod mesh;
+pub(super) mod lifecycle;
+pub(super) mod network;
 pub(super) mod operator_workloads;
 pub(super) mod pdbs;
-pub(super) mod placement;
-pub(super) mod pod;
-mod podless_services;
-pub(super) mod probes;
-pub(super) mod quotas;
-mod requests;
 pub(super) mod role_evidence;
 pub(super) mod rollout;
-mod routers;
-pub(super) mod routes;
 pub(super) mod scaling;
-pub(super) mod services;
-pub(super) mod shutdown;
-mod sigterm;
-pub(super) mod termination;
-pub(super) mod volumes;
+pub(super) mod scheduling;
 pub(super) mod webhooks;
 pub(super) mod workloads;
 
-use super::kinds::Kind;
+use super::objects::kinds::Kind;
+use super::objects::selector::Selector;
 use super::objects::{Labels, Object};
-use super::selector::Selector;
-use super::tables::{ScenarioTable, Sourced};
-use super::tree::YamlRef;
+use super::output::tables::{ScenarioTable, Sourced};
+use super::syntax::tree::YamlRef;
 
 /// The kind of controller that manages a workload's pods.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

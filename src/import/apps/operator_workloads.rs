@@ -2,10 +2,10 @@
 //! PodDisruptionBudget) but neither its pods nor their template.
 
 use super::{App, WorkloadKind};
-use crate::import::kinds::Kind;
 use crate::import::objects::Object;
-use crate::import::selector::Selector;
-use crate::import::tables::{ScenarioTable, Sourced};
+use crate::import::objects::kinds::Kind;
+use crate::import::objects::selector::Selector;
+use crate::import::output::tables::{ScenarioTable, Sourced};
 
 /// The fields that operators use for the pod count.
 const POD_COUNT_PATHS: [&str; 5] = ["spec.replicas", "spec.instances", "spec.nodes", "spec.size", "spec.nodeCount"];
@@ -28,7 +28,7 @@ const POD_RELATED_FIELDS: [&str; 13] = [
 ];
 
 /// Whether the object is a custom resource with a pod count and pod-related fields.
-pub(in crate::import) fn is_operator_workload(object: &Object<'_>) -> bool {
+pub(crate) fn is_operator_workload(object: &Object<'_>) -> bool {
     let spec = object.yaml.field("spec");
     object.kind == Kind::Other
         && declared_pod_count(object).is_some()
@@ -41,7 +41,7 @@ fn declared_pod_count(object: &Object<'_>) -> Option<Sourced<u32>> {
 }
 
 /// Creates a workload for each custom resource that declares pods but owns no live pod or workload in the input.
-pub(in crate::import) fn find_operator_workloads<'a>(objects: &[Object<'a>], apps: &[App<'a>]) -> Vec<App<'a>> {
+pub(crate) fn find_operator_workloads<'a>(objects: &[Object<'a>], apps: &[App<'a>]) -> Vec<App<'a>> {
     let is_run = |object: &&Object<'a>| {
         let of_it = |app: &App<'_>| {
             app.object.name.contains(object.name) && app.object.namespace == object.namespace && !app.labels.is_empty()
@@ -70,7 +70,7 @@ pub(in crate::import) fn find_operator_workloads<'a>(objects: &[Object<'a>], app
 
 /// Whether a PodDisruptionBudget's selector appears to target a custom resource's pods: it mentions the resource's
 /// kind, and one of its values is the resource's name or ends with it.
-pub(in crate::import) fn selector_targets_custom_resource(selector: &Selector, app: &App<'_>) -> bool {
+pub(crate) fn selector_targets_custom_resource(selector: &Selector, app: &App<'_>) -> bool {
     let (kind, name) = (app.object.kind_name.to_lowercase(), app.object.name);
     let named = selector.values().any(|value| value == name || value.ends_with(&format!("-{name}")));
     let of_kind = || selector.keys().chain(selector.values()).any(|word| word.to_lowercase().contains(&kind));

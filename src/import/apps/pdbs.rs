@@ -4,13 +4,13 @@ use super::label_index::WorkloadLabelIndex;
 use super::operator_workloads::selector_targets_custom_resource;
 use super::{App, SelectedPodCount};
 use crate::import::cluster::toml_int_or_percent;
-use crate::import::gaps::{Gap, UnsimulatedPart};
-use crate::import::kinds::Kind;
-use crate::import::naming::UniqueNameAllocator;
 use crate::import::objects::Object;
-use crate::import::selector::Selector;
-use crate::import::tables::{Origin, ScenarioTable, toml_string};
-use crate::import::tree::YamlRef;
+use crate::import::objects::kinds::Kind;
+use crate::import::objects::selector::Selector;
+use crate::import::output::gaps::{Gap, UnsimulatedPart};
+use crate::import::output::naming::UniqueNameAllocator;
+use crate::import::output::tables::{Origin, ScenarioTable, toml_string};
+use crate::import::syntax::tree::YamlRef;
 
 const MIN_AVAILABLE_KEY: &str = "min_available";
 const MAX_UNAVAILABLE_KEY: &str = "max_unavailable";
@@ -139,7 +139,7 @@ fn pdb_limit_to_simulate(
 
 /// Sets the workloads' `pdb`, and returns the `[[budget]]` tables. A PodDisruptionBudget that is not simulated is
 /// reported in `cluster`; one that protects no pod is also passed to `warn`.
-pub(in crate::import) fn import_pdbs<'a>(
+pub(crate) fn import_pdbs<'a>(
     apps: &mut [App<'a>],
     objects: &[Object<'a>],
     cluster: &mut ScenarioTable,

@@ -3,12 +3,13 @@
 //! `rollproof advise` adds replicas only where the role allows it. A second replica of a database splits its data,
 //! whereas a server that is mistaken for a database only gets less advice, so weak evidence counts against `stateless`.
 
-use super::lookup::ObjectIndex;
-use super::services::{PortPurpose, Service};
-use super::{App, WorkloadKind, client_exemptions, image_name};
-use crate::import::kinds::Kind;
-use crate::import::tables::toml_string;
-use crate::import::tree::YamlRef;
+use super::network::client_exemptions;
+use super::network::services::{PortPurpose, Service};
+use super::{App, WorkloadKind, image_name};
+use crate::import::objects::kinds::Kind;
+use crate::import::objects::lookup::ObjectIndex;
+use crate::import::output::tables::toml_string;
+use crate::import::syntax::tree::YamlRef;
 use crate::world::spec::WorkloadRole;
 
 /// How to recognize the stateful software products that share one role.
@@ -75,11 +76,7 @@ impl InferredRole {
 
 /// Sets the `role` key of each workload that may not be stateless. Call this after autoscalers and simulated clients
 /// have been added.
-pub(in crate::import) fn add_inferred_workload_roles(
-    apps: &mut [App<'_>],
-    services: &[Service<'_>],
-    lookup: &ObjectIndex<'_>,
-) {
+pub(crate) fn add_inferred_workload_roles(apps: &mut [App<'_>], services: &[Service<'_>], lookup: &ObjectIndex<'_>) {
     let mut purposes: Vec<Vec<PortPurpose>> = vec![Vec::new(); apps.len()];
     for service in services {
         service.apps.iter().for_each(|index| purposes[*index].push(service.purpose));

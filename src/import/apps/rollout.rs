@@ -2,10 +2,10 @@
 
 use super::{App, WorkloadKind};
 use crate::import::cluster::toml_int_or_percent;
-use crate::import::tables::toml_seconds;
-use crate::import::tree::{Location, YamlRef};
+use crate::import::output::tables::toml_seconds;
+use crate::import::syntax::tree::{Location, YamlRef};
 
-pub(in crate::import) fn add_rollout_keys(app: &mut App<'_>) {
+pub(crate) fn add_rollout_keys(app: &mut App<'_>) {
     let spec = app.object.yaml.field("spec");
     let at = |path: &str| spec.and_then(|spec| spec.get(path));
     let mut parts: Vec<(String, Location)> = Vec::new();

@@ -7,11 +7,11 @@
 use std::collections::BTreeMap;
 
 use super::App;
-use super::services::Service;
-use crate::import::kinds::Kind;
+use super::network::services::Service;
 use crate::import::objects::Object;
-use crate::import::tables::{Sourced, UnsupportedField, toml_string};
-use crate::import::tree::YamlRef;
+use crate::import::objects::kinds::Kind;
+use crate::import::output::tables::{Sourced, UnsupportedField, toml_string};
+use crate::import::syntax::tree::YamlRef;
 
 /// KEDA's default `maxReplicaCount`. An HPA must give its maximum. Source: KEDA documentation, ScaledObject specification.
 const DEFAULT_MAX_REPLICAS: u32 = 100;
@@ -27,7 +27,7 @@ fn metrics_server_workload_name(apps: &[App<'_>], services: &[Service<'_>], obje
 }
 
 /// Sets `hpa` and the replica count of each autoscaled workload.
-pub(in crate::import) fn apply_autoscalers(
+pub(crate) fn apply_autoscalers(
     apps: &mut [App<'_>],
     services: &[Service<'_>],
     objects: &[Object<'_>],
@@ -153,7 +153,7 @@ fn cpu_and_rps_targets(autoscaler: &Object<'_>) -> Option<(String, Option<u32>)>
     };
     if let Some(metric) = metrics.iter().find(is_rate) {
         let at = metric.get("pods.target.averageValue").or(metric.get("pods.targetAverageValue"))?;
-        let rate = crate::import::quantity::parse_millicores(at.text()?)?.div_ceil(1000);
+        let rate = crate::import::syntax::quantity::parse_millicores(at.text()?)?.div_ceil(1000);
         return Some(("0.8".to_owned(), Some(rate)));
     }
     // An HPA without metrics defaults to 80% CPU utilization. Source: kubernetes `pkg/apis/autoscaling/v1/defaults.go`.

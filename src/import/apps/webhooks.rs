@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use super::App;
-use super::services::Service;
+use super::network::services::Service;
 use crate::base::CollectBTreeMap;
-use crate::import::kinds::Kind;
-use crate::import::naming::UniqueNameAllocator;
+use crate::import::objects::kinds::Kind;
+use crate::import::objects::selector::Selector;
 use crate::import::objects::{Labels, Object};
-use crate::import::selector::Selector;
-use crate::import::tables::{ScenarioTable, UnsupportedField, toml_seconds, toml_string};
-use crate::import::tree::YamlRef;
+use crate::import::output::naming::UniqueNameAllocator;
+use crate::import::output::tables::{ScenarioTable, UnsupportedField, toml_seconds, toml_string};
+use crate::import::syntax::tree::YamlRef;
 
 /// The API group and resource of everything that is written during an upgrade.
 const RESOURCES_WRITTEN_BY_UPGRADE: [(&str, &str); 11] = [
@@ -28,7 +28,7 @@ const RESOURCES_WRITTEN_BY_UPGRADE: [(&str, &str); 11] = [
 ];
 
 /// Builds the `[[webhook]]` tables.
-pub(in crate::import) fn build_webhook_tables(
+pub(crate) fn build_webhook_tables(
     objects: &[Object<'_>],
     apps: &[App<'_>],
     services: &[Service<'_>],

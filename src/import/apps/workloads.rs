@@ -5,16 +5,16 @@ use std::collections::BTreeMap;
 use super::{App, WorkloadKind};
 use crate::base::DynSort;
 use crate::import::cluster::is_static_pod;
-use crate::import::kinds::Kind;
 use crate::import::message::{Message, code};
-use crate::import::naming::UniqueNameAllocator;
+use crate::import::objects::kinds::Kind;
+use crate::import::objects::selector::Selector;
 use crate::import::objects::{Object, labels_at, template_lacks_containers};
-use crate::import::selector::Selector;
-use crate::import::tables::{ScenarioTable, Sourced};
-use crate::import::tree::YamlRef;
+use crate::import::output::naming::UniqueNameAllocator;
+use crate::import::output::tables::{ScenarioTable, Sourced};
+use crate::import::syntax::tree::YamlRef;
 
 /// The workloads, sorted by namespace and name, and a warning for each one that is skipped.
-pub(in crate::import) fn find_workloads<'a>(
+pub(crate) fn find_workloads<'a>(
     objects: &[Object<'a>],
     format_location: &dyn Fn(YamlRef<'_>) -> String,
 ) -> (Vec<App<'a>>, Vec<Message>) {
@@ -145,7 +145,7 @@ fn assign_pods_to_workloads<'a>(objects: &[Object<'a>], apps: &mut [App<'a>]) ->
 }
 
 /// Whether a pod has finished or is terminating.
-pub(in crate::import) fn is_finished_or_terminating(pod: &Object<'_>) -> bool {
+pub(crate) fn is_finished_or_terminating(pod: &Object<'_>) -> bool {
     let is_finished = matches!(pod.yaml.text_at("status.phase"), Some("Succeeded" | "Failed"));
     is_finished || pod.yaml.get("metadata.deletionTimestamp").is_some()
 }

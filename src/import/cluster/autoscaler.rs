@@ -2,10 +2,10 @@
 //! kubernetes/autoscaler `cluster-autoscaler/FAQ.md`, `--nodes=MIN:MAX:GROUP`.
 
 use super::Cluster;
-use crate::import::kinds::Kind;
 use crate::import::objects::Object;
-use crate::import::tables::ScenarioTable;
-use crate::import::tree::YamlRef;
+use crate::import::objects::kinds::Kind;
+use crate::import::output::tables::ScenarioTable;
+use crate::import::syntax::tree::YamlRef;
 
 /// Adds the cluster autoscaler as an `[[actor]]` if the input has one and some node pool has a size range.
 pub(super) fn add_cluster_autoscaler(cluster: &mut Cluster, objects: &[Object<'_>]) {

@@ -3,12 +3,12 @@
 
 use super::upgrade_tools::toml_duration;
 use super::{Cluster, ControlPlaneNodes, NodePool, Taint, UpgradeTool, flags, to_owned_pairs, toml_int_or_percent};
-use crate::import::kinds::Kind;
-use crate::import::naming::UniqueNameAllocator;
+use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
-use crate::import::tables::{Origin, ScenarioTable, Sourced, TomlLine, UnsupportedField};
-use crate::import::tree::{Location, YamlRef};
-use crate::import::versions::parse_version_and_has_patch;
+use crate::import::output::naming::UniqueNameAllocator;
+use crate::import::output::tables::{Origin, ScenarioTable, Sourced, TomlLine, UnsupportedField};
+use crate::import::syntax::tree::{Location, YamlRef};
+use crate::import::syntax::versions::parse_version_and_has_patch;
 
 pub(super) fn read_capi_cluster(objects: &[Object<'_>]) -> Cluster {
     let of = |kind: Kind| objects.iter().filter(move |object| object.kind == kind);

@@ -3,12 +3,12 @@
 
 use super::upgrade_tools::{self, EKS_AUTO_STRATEGY_NAME};
 use super::{Cluster, NodePool, Taint, UpgradeTool, to_owned_pairs, toml_int_or_percent};
-use crate::import::kinds::Kind;
-use crate::import::naming::UniqueNameAllocator;
+use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
-use crate::import::tables::{Sourced, UnsupportedField, toml_string};
-use crate::import::tree::YamlRef;
-use crate::import::versions::parse_version_and_has_patch;
+use crate::import::output::naming::UniqueNameAllocator;
+use crate::import::output::tables::{Sourced, UnsupportedField, toml_string};
+use crate::import::syntax::tree::YamlRef;
+use crate::import::syntax::versions::parse_version_and_has_patch;
 
 pub(super) fn read_eksctl_cluster(objects: &[Object<'_>]) -> Cluster {
     let mut cluster = Cluster::default();
@@ -124,7 +124,7 @@ fn read_node_group(
         Some(given) => pool.set_instance_type(Some(given)),
         None => {
             // Source: eksctl `defaults.go`, DefaultNodeType.
-            let size = crate::import::instance_types::allocatable_of_instance_type("m5.large");
+            let size = crate::import::cluster::instance_types::allocatable_of_instance_type("m5.large");
             pool.cpu = size.map(|size| {
                 Sourced::assumed(size.millicores, "eksctl's default instance type (m5.large), minus reserved resources")
             });

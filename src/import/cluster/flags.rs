@@ -1,8 +1,8 @@
 //! Control-plane flags that a scenario has a key for: arguments of static pods, kubeadm `extraArgs` and kOps fields.
 
 use super::Cluster;
-use crate::import::tables::{UnsupportedField, toml_string};
-use crate::import::tree::{Location, YamlRef};
+use crate::import::output::tables::{UnsupportedField, toml_string};
+use crate::import::syntax::tree::{Location, YamlRef};
 use crate::world::spec::CONTROLLER_LIMIT_MAX;
 
 /// The name of the controller manager's container, and its keys in kubeadm and kOps configurations.

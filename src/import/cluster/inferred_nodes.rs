@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use super::static_pods::{api_server_nodes, has_api_server, is_static_pod, requested_millicores_and_mib};
 use super::{Cluster, ControlPlaneAllocatable, ControlPlaneNodes, LiveNode, NodePool, Taint, provider};
 use crate::config::taint::CONTROL_PLANE_TAINT_KEY;
-use crate::import::kinds::Kind;
-use crate::import::node_sizing::TYPICAL_NODE_MILLICORES_AND_MIB;
+use crate::import::apps::scheduling::node_sizing::TYPICAL_NODE_MILLICORES_AND_MIB;
 use crate::import::objects::Object;
-use crate::import::tables::Sourced;
-use crate::import::tree::{Location, YamlRef};
+use crate::import::objects::kinds::Kind;
+use crate::import::output::tables::Sourced;
+use crate::import::syntax::tree::{Location, YamlRef};
 
 /// The number of zones that the nodes are assigned to in rotation. An estimate: most regions have three.
 const ASSUMED_ZONE_COUNT: usize = 3;

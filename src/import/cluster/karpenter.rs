@@ -8,12 +8,12 @@ use std::collections::BTreeMap;
 use super::upgrade_tools::{EKS_AUTO_STRATEGY_NAME, KARPENTER_STRATEGY_NAME, toml_duration};
 use super::{Cluster, NodePool, Taint, UpgradeTool, karpenter_budgets, to_owned_pairs};
 use crate::base::CollectBTreeMap;
-use crate::import::kinds::Kind;
-use crate::import::naming::UniqueNameAllocator;
+use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
-use crate::import::quantity::parse_millicores_and_mib;
-use crate::import::tables::UnsupportedField;
-use crate::import::tree::YamlRef;
+use crate::import::output::naming::UniqueNameAllocator;
+use crate::import::output::tables::UnsupportedField;
+use crate::import::syntax::quantity::parse_millicores_and_mib;
+use crate::import::syntax::tree::YamlRef;
 
 /// Adds a node pool for each NodePool, unless the pools were already derived from live Nodes.
 pub(super) fn add_karpenter_node_pools(cluster: &mut Cluster, objects: &[Object<'_>]) {
@@ -43,7 +43,7 @@ pub(super) fn add_karpenter_node_pools(cluster: &mut Cluster, objects: &[Object<
 
 /// Applies each NodePool's disruption settings to the node pools derived from it, which must already have their node
 /// counts. One NodePool can yield several pools, because live nodes are also grouped by the labels that pods select.
-pub(in crate::import) fn apply_node_pool_settings(pools: &mut [NodePool], objects: &[Object<'_>]) {
+pub(crate) fn apply_node_pool_settings(pools: &mut [NodePool], objects: &[Object<'_>]) {
     let definitions = objects.iter().filter(|object| object.kind == Kind::KarpenterNodePool);
     let definitions: BTreeMap<&str, YamlRef<'_>> = definitions.map(|object| (object.name, object.yaml)).collect_map();
     let mut by_name: BTreeMap<String, Vec<&mut NodePool>> = BTreeMap::new();

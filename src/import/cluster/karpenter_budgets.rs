@@ -5,8 +5,8 @@
 
 use crate::base::{IntOrPercent, Span};
 use crate::config::quantity::{span, whole_percentage};
-use crate::import::tables::{Origin, TomlLine, UnsupportedField, toml_string};
-use crate::import::tree::{Location, YamlRef};
+use crate::import::output::tables::{Origin, TomlLine, UnsupportedField, toml_string};
+use crate::import::syntax::tree::{Location, YamlRef};
 
 /// The default of a budget's `nodes`, and the budget of a NodePool that has none.
 const DEFAULT_NODE_DISRUPTION_BUDGET: IntOrPercent = IntOrPercent::Percent(10);

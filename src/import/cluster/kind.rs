@@ -1,11 +1,11 @@
 //! Reads the configuration of a kind (Kubernetes in Docker) cluster. Source: kind `pkg/apis/config/v1alpha4/types.go`.
 
 use super::{Cluster, ControlPlaneAllocatable, ControlPlaneNodes, NodePool, UpgradeTool};
-use crate::import::kinds::Kind;
 use crate::import::objects::Object;
-use crate::import::tables::Sourced;
-use crate::import::tree::YamlRef;
-use crate::import::versions::version_from_image_tag;
+use crate::import::objects::kinds::Kind;
+use crate::import::output::tables::Sourced;
+use crate::import::syntax::tree::YamlRef;
+use crate::import::syntax::versions::version_from_image_tag;
 
 /// The allocatable millicores of a kind node on a small host. An estimate.
 const KIND_NODE_MILLICORES: u32 = 1000;

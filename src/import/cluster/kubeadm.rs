@@ -1,11 +1,11 @@
 //! Reads kubeadm's ClusterConfiguration. Source: kubernetes `cmd/kubeadm/app/apis/kubeadm/v1beta4/types.go`.
 
 use super::{Cluster, UpgradeTool, flags};
-use crate::import::kinds::Kind;
 use crate::import::objects::Object;
-use crate::import::tables::{Sourced, UnsupportedField};
-use crate::import::tree::YamlRef;
-use crate::import::versions::parse_version_and_has_patch;
+use crate::import::objects::kinds::Kind;
+use crate::import::output::tables::{Sourced, UnsupportedField};
+use crate::import::syntax::tree::YamlRef;
+use crate::import::syntax::versions::parse_version_and_has_patch;
 
 pub(super) fn read_kubeadm_cluster(objects: &[Object<'_>]) -> Cluster {
     let mut cluster = Cluster::default();

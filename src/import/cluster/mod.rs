@@ -6,12 +6,14 @@ mod cluster_api;
 mod eksctl;
 mod flags;
 mod inferred_nodes;
+pub(super) mod instance_types;
 mod karpenter;
 mod karpenter_budgets;
 mod kind;
 mod kops;
 mod kubeadm;
 mod nodes;
+pub(super) mod pool_tools;
 mod provider;
 mod static_pods;
 mod subnets;
@@ -24,14 +26,14 @@ pub(super) use static_pods::is_static_pod;
 pub(super) use subnets::build_subnet_toml_tables;
 pub(super) use upgrade_tools::strategies_share_tool_or_provider;
 
-use super::gaps::Gap;
-use super::instance_types::allocatable_of_instance_type;
-use super::naming::UniqueNameAllocator;
 use super::objects::Object;
-use super::tables::{ScenarioTable, Sourced, TomlLine, UnsupportedField, toml_string};
-use super::tree::{Location, YamlRef};
+use super::output::gaps::Gap;
+use super::output::naming::UniqueNameAllocator;
+use super::output::tables::{ScenarioTable, Sourced, TomlLine, UnsupportedField, toml_string};
+use super::syntax::tree::{Location, YamlRef};
 use crate::base::Version;
 pub(super) use crate::config::taint::Taint;
+use instance_types::allocatable_of_instance_type;
 
 /// The cluster as the input describes it. Each field comes from the most authoritative source that has it.
 #[derive(Clone, Debug, Default)]
@@ -270,7 +272,7 @@ impl Cluster {
         self.settings.push(TomlLine {
             key: key.to_owned(),
             value: value.to_string(),
-            origin: super::tables::Origin::Taken(location),
+            origin: super::output::tables::Origin::Taken(location),
         });
     }
 }

@@ -8,14 +8,14 @@ use super::{
 };
 use crate::base::Version;
 use crate::config::selector::{HOSTNAME_LABEL, NODE_NAME_FIELD};
-use crate::import::apps::placement::node_selector_terms;
-use crate::import::kinds::Kind;
-use crate::import::naming::UniqueNameAllocator;
+use crate::import::apps::scheduling::placement::node_selector_terms;
+use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Labels, Object};
-use crate::import::quantity::parse_millicores_and_mib;
-use crate::import::tables::Sourced;
-use crate::import::tree::{Location, YamlRef};
-use crate::import::versions::parse_version_and_has_patch;
+use crate::import::output::naming::UniqueNameAllocator;
+use crate::import::output::tables::Sourced;
+use crate::import::syntax::quantity::parse_millicores_and_mib;
+use crate::import::syntax::tree::{Location, YamlRef};
+use crate::import::syntax::versions::parse_version_and_has_patch;
 
 /// Labels that mark a control-plane node.
 const CONTROL_PLANE_LABELS: [&str; 4] = [
@@ -27,22 +27,22 @@ const CONTROL_PLANE_LABELS: [&str; 4] = [
 
 /// A node that the input names.
 #[derive(Clone, Debug)]
-pub(in crate::import) struct LiveNode {
-    pub(in crate::import) name: String,
+pub(crate) struct LiveNode {
+    pub(crate) name: String,
     /// Whether the Node object is in the input. Otherwise only the node's name is known.
-    pub(in crate::import) has_node_object: bool,
-    pub(in crate::import) zone: Option<String>,
-    pub(in crate::import) labels: Vec<(String, String)>,
-    pub(in crate::import) taints: Vec<Taint>,
+    pub(crate) has_node_object: bool,
+    pub(crate) zone: Option<String>,
+    pub(crate) labels: Vec<(String, String)>,
+    pub(crate) taints: Vec<Taint>,
     /// Allocatable millicores. Like `memory` (MiB) and `max_pods`, it excludes what static pods use.
-    pub(in crate::import) cpu: Option<u32>,
-    pub(in crate::import) memory: Option<u32>,
-    pub(in crate::import) max_pods: Option<u32>,
-    pub(in crate::import) version: Option<Version>,
-    pub(in crate::import) cordoned: bool,
+    pub(crate) cpu: Option<u32>,
+    pub(crate) memory: Option<u32>,
+    pub(crate) max_pods: Option<u32>,
+    pub(crate) version: Option<Version>,
+    pub(crate) cordoned: bool,
     /// Whether the Node has the annotation `karpenter.sh/do-not-disrupt`.
-    pub(in crate::import) do_not_disrupt: bool,
-    pub(in crate::import) location: Location,
+    pub(crate) do_not_disrupt: bool,
+    pub(crate) location: Location,
 }
 
 /// The taint that mirrors `spec.unschedulable`.

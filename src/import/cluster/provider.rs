@@ -5,7 +5,7 @@
 use super::UpgradeTool;
 use super::upgrade_tools::{EKS_AUTO_STRATEGY_NAME, KARPENTER_STRATEGY_NAME};
 use crate::import::objects::Object;
-use crate::import::tree::YamlRef;
+use crate::import::syntax::tree::YamlRef;
 
 /// Labels that name a node's pool, each with the strategy that it suggests (if any) and the reason.
 const NODE_POOL_NAME_LABELS: [(&str, &str, &str); 13] = [

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use super::{Cluster, flags};
 use crate::base::DynSort;
-use crate::import::kinds::Kind;
 use crate::import::objects::Object;
-use crate::import::quantity::parse_millicores_and_mib;
-use crate::import::tables::{Sourced, toml_string};
-use crate::import::tree::YamlRef;
-use crate::import::versions::version_from_image_tag;
+use crate::import::objects::kinds::Kind;
+use crate::import::output::tables::{Sourced, toml_string};
+use crate::import::syntax::quantity::parse_millicores_and_mib;
+use crate::import::syntax::tree::YamlRef;
+use crate::import::syntax::versions::version_from_image_tag;
 
 pub(super) fn read_cluster_from_static_pods(objects: &[Object<'_>]) -> Cluster {
     let mut cluster = Cluster::default();
@@ -78,7 +78,7 @@ pub(super) fn api_server_nodes<'a>(objects: &[Object<'a>]) -> BTreeSet<&'a str> 
 }
 
 /// Whether a kubelet runs a pod from a file: the object is a mirror pod, or the manifest of a well-known static pod.
-pub(in crate::import) fn is_static_pod(pod: &Object<'_>) -> bool {
+pub(crate) fn is_static_pod(pod: &Object<'_>) -> bool {
     let is_from_file = matches!(pod.annotation("kubernetes.io/config.source"), Some("file" | "http"));
     let is_well_known = || {
         let is_system =

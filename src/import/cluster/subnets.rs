@@ -3,10 +3,10 @@
 //! Source: AKS documentation, "IP address planning" (concepts-network-ip-address-planning).
 
 use super::Cluster;
-use crate::import::naming::UniqueNameAllocator;
 use crate::import::objects::Object;
-use crate::import::tables::{ScenarioTable, toml_string};
-use crate::import::tree::{Location, YamlRef};
+use crate::import::output::naming::UniqueNameAllocator;
+use crate::import::output::tables::{ScenarioTable, toml_string};
+use crate::import::syntax::tree::{Location, YamlRef};
 
 /// The addresses that Azure reserves in every subnet.
 const AZURE_RESERVED_ADDRESSES: u64 = 5;
@@ -71,7 +71,7 @@ pub(super) struct NodeGroupSubnet {
 }
 
 /// Builds one table for each address range that a node pool of the scenario uses.
-pub(in crate::import) fn build_subnet_toml_tables(cluster: &Cluster) -> Vec<ScenarioTable> {
+pub(crate) fn build_subnet_toml_tables(cluster: &Cluster) -> Vec<ScenarioTable> {
     let (mut names, mut tables) = (UniqueNameAllocator::with_reserved(&[]), Vec::new());
     let uses = &cluster.subnet_uses;
     for (index, NodeGroupSubnet { range, .. }) in uses.iter().enumerate() {

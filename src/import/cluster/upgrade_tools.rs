@@ -3,8 +3,8 @@
 use super::{Cluster, NodePool, UpgradeTool};
 use crate::base::Span;
 use crate::config::quantity::span;
-use crate::import::tables::{Origin, TomlLine, UnsupportedField, toml_string};
-use crate::import::tree::YamlRef;
+use crate::import::output::tables::{Origin, TomlLine, UnsupportedField, toml_string};
+use crate::import::syntax::tree::YamlRef;
 use crate::strategy::catalog;
 use crate::strategy::per_pool::can_combine_strategies;
 
@@ -15,7 +15,7 @@ pub(super) const EKS_AUTO_STRATEGY_NAME: &str = "eks-auto";
 const MAX_STRATEGY_SETTING_DURATION: Span = Span::mins(7 * 24 * 60);
 
 impl NodePool {
-    pub(in crate::import) fn upgrade_tool_name(&self) -> Option<&'static str> {
+    pub(crate) fn upgrade_tool_name(&self) -> Option<&'static str> {
         self.upgrade_tool.as_ref().map(|tool| tool.name.value)
     }
 
@@ -50,7 +50,7 @@ pub(super) fn toml_duration(yaml: YamlRef<'_>) -> Option<String> {
 }
 
 /// Whether two strategies are variants of one tool or belong to one provider.
-pub(in crate::import) fn strategies_share_tool_or_provider(strategy: &str, other_strategy: &str) -> bool {
+pub(crate) fn strategies_share_tool_or_provider(strategy: &str, other_strategy: &str) -> bool {
     let are_kops = strategy.starts_with("kops") && other_strategy.starts_with("kops");
     let are_karpenter =
         [strategy, other_strategy].iter().all(|name| name.starts_with("karpenter") || *name == EKS_AUTO_STRATEGY_NAME);

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use super::{FactsFile, did_you_mean_hint};
 use crate::config::escaped;
-use crate::import::gaps::ReportedUnsimulatedInput;
 use crate::import::message::Message;
-use crate::import::tables::{ScenarioTable, toml_string};
+use crate::import::output::gaps::ReportedUnsimulatedInput;
+use crate::import::output::tables::{ScenarioTable, toml_string};
 
 /// The id prefixes of the findings that can be accepted.
 const ACCEPTABLE_FINDING_ID_PREFIXES: [&str; 3] = ["blocks", "outage", "errors"];
@@ -16,7 +16,7 @@ impl FactsFile {
     ///
     /// Returns a warning for each id that matches nothing. Unlike with `--accept`, that is not an error: fixing an
     /// accepted problem must not fail the next run.
-    pub(in crate::import) fn add_accepted_issue_ids(
+    pub(crate) fn add_accepted_issue_ids(
         &self,
         top_level_table: &mut ScenarioTable,
         gaps: &[ReportedUnsimulatedInput],

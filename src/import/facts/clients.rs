@@ -3,10 +3,12 @@
 use super::workloads::{FactsByWorkload, ResolvedWorkloadFacts, kind_and_namespaced_name};
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Sources, ValueKind, parse};
-use crate::import::apps::{App, clients, live};
+use crate::import::apps::App;
+use crate::import::apps::network::clients;
+use crate::import::apps::scheduling::live;
 use crate::import::message::Message;
-use crate::import::naming::UniqueNameAllocator;
-use crate::import::tables::{Origin, TomlLine, toml_string};
+use crate::import::output::naming::UniqueNameAllocator;
+use crate::import::output::tables::{Origin, TomlLine, toml_string};
 
 const TRAFFIC_KEY_PREFIX: &str = "traffic.";
 /// The `from` value of clients that run inside the cluster but not in an imported workload.
@@ -100,7 +102,7 @@ impl ClientGroup {
 impl FactsByWorkload<'_> {
     /// Changes, adds and removes groups of simulated clients as the facts file (`rollproof-facts.toml` by default)
     /// says. Returns whether any group runs in the `clients` node pool.
-    pub(in crate::import) fn apply_client_overrides(&self, apps: &mut [App<'_>], messages: &mut Vec<Message>) -> bool {
+    pub(crate) fn apply_client_overrides(&self, apps: &mut [App<'_>], messages: &mut Vec<Message>) -> bool {
         let mut needs_pool = false;
         for (index, entry) in &self.entries {
             if entry.overrides.client_settings.is_empty() && entry.callers.is_empty() {

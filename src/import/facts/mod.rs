@@ -13,10 +13,10 @@ use std::path::{Path, PathBuf};
 pub(super) use workloads::FactsByWorkload;
 
 use super::message::{Message, Unusable, code};
-use super::pattern::Pattern;
-use super::read::Files;
-use super::tables::{ScenarioTable, TomlLine};
-use super::tree::Location;
+use super::output::tables::{ScenarioTable, TomlLine};
+use super::sources::read::Files;
+use super::syntax::pattern::Pattern;
+use super::syntax::tree::Location;
 use crate::config::{Diagnostics, Sources, nearest};
 
 /// The name of the facts file that is read automatically if it is in the input.

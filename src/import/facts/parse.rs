@@ -6,8 +6,8 @@ use crate::config::printed::printed_value;
 use crate::config::quantity::LONGEST;
 use crate::config::{Diagnostics, Item, Key, Place, Problem, Reader, SourceId, Sources, code, parse};
 use crate::import::message::Unusable;
-use crate::import::tables::{Origin, TomlLine};
-use crate::import::tree::Location;
+use crate::import::output::tables::{Origin, TomlLine};
+use crate::import::syntax::tree::Location;
 use crate::observe::laws;
 use crate::world::spec::{REPLICATION_SETTINGS_SCHEMA, WorkloadRole};
 

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use super::{FactsFile, WorkloadOverrides, WorkloadRef, did_you_mean_hint};
 use crate::import::apps::App;
 use crate::import::message::{Message, code};
-use crate::import::tables::{Origin, TomlLine};
+use crate::import::output::tables::{Origin, TomlLine};
 
 /// The entries of a facts file that name a workload of the input.
-pub(in crate::import) struct FactsByWorkload<'f> {
+pub(crate) struct FactsByWorkload<'f> {
     pub(super) facts: &'f FactsFile,
     /// The facts file's entry for each workload, by workload index.
     pub(super) entries: BTreeMap<usize, ResolvedWorkloadFacts<'f>>,
@@ -70,11 +70,7 @@ pub(super) fn kind_and_namespaced_name(app: &App<'_>) -> String {
 }
 
 impl<'f> FactsByWorkload<'f> {
-    pub(in crate::import) fn new(
-        facts: &'f FactsFile,
-        apps: &[App<'_>],
-        messages: &mut Vec<Message>,
-    ) -> FactsByWorkload<'f> {
+    pub(crate) fn new(facts: &'f FactsFile, apps: &[App<'_>], messages: &mut Vec<Message>) -> FactsByWorkload<'f> {
         let mut resolver = WorkloadNameResolver { facts, indexes: BTreeMap::new(), messages };
         for (index, app) in apps.iter().enumerate() {
             for name in [format!("{}/{}", app.object.namespace, app.object.name), kind_and_namespaced_name(app)] {
@@ -95,7 +91,7 @@ impl<'f> FactsByWorkload<'f> {
     }
 
     /// Replaces the assumed or measured start-up and shutdown behaviour of workloads with the facts file's values.
-    pub(in crate::import) fn apply_start_and_stop_overrides(&self, apps: &mut [App<'_>], messages: &mut Vec<Message>) {
+    pub(crate) fn apply_start_and_stop_overrides(&self, apps: &mut [App<'_>], messages: &mut Vec<Message>) {
         for (index, entry) in &self.entries {
             let app = &mut apps[*index];
             for fact in &entry.overrides.process_settings {

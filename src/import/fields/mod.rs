@@ -14,15 +14,15 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::apps::services::Service;
+use super::apps::network::services::Service;
 use super::apps::workloads::is_finished_or_terminating;
 use super::apps::{App, WorkloadKind};
 use super::cluster::is_static_pod;
-use super::gaps::{Gap, UnsimulatedPart};
-use super::kinds::Kind;
+use super::objects::kinds::Kind;
 use super::objects::{Object, is_workload_kind};
-use super::tables::ScenarioTable;
-use super::tree::{Location, YamlRef, YamlValue};
+use super::output::gaps::{Gap, UnsimulatedPart};
+use super::output::tables::ScenarioTable;
+use super::syntax::tree::{Location, YamlRef, YamlValue};
 use crate::base::CollectBTreeMap;
 use rule::{FieldHandling, InputField, Schema, rules_for_key};
 

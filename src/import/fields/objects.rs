@@ -9,7 +9,7 @@ use super::rule::{
     unsupported_risky_fields,
 };
 use super::{annotations, pod};
-use crate::import::kinds::Kind;
+use crate::import::objects::kinds::Kind;
 
 /// Returns the field rules for a kind. `None` for third-party kinds, whose importers report unsupported fields
 /// themselves.

@@ -8,7 +8,7 @@ use super::rule::{
     FieldRule, Schema, irrelevant_fields, nested_fields, simulated_fields, unsupported_harmless_fields,
     unsupported_risky_fields,
 };
-use crate::import::tree::YamlRef;
+use crate::import::syntax::tree::YamlRef;
 
 pub(super) const POD_FIELD_RULES: Schema =
     &[TYPE_META, POD_METADATA_RULE, nested_fields("spec", POD_SPEC_FIELD_RULES), simulated_fields("status")];

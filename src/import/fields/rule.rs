@@ -1,7 +1,7 @@
 //! The rule types and constructors that the field classification tables use.
 
 use crate::import::objects::Object;
-use crate::import::tree::YamlRef;
+use crate::import::syntax::tree::YamlRef;
 
 /// The rules for the fields of one API type, or for the keys of a map such as `annotations`.
 pub(super) type Schema = &'static [FieldRule];

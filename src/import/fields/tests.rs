@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::objects::field_rules_for_kind;
 use super::rule::{FieldHandling, Schema, rules_for_key};
-use crate::import::kinds::Kind;
+use crate::import::objects::kinds::Kind;
 
 const KUBERNETES_API_FIELD_LISTING: &str = include_str!("api_fields.txt");
 

@@ -7,11 +7,11 @@ use super::planner::{ManualChangeReason, NewPdb, PatchPlanner, PlannedEdits, che
 use super::yaml::{CommentedEntry, Yaml};
 use crate::config::selector::{HOSTNAME_LABEL, ZONE_LABEL};
 use crate::import::apps::{App, WorkloadKind};
-use crate::import::kinds::Kind;
-use crate::import::lints::POLICY_V1_SINCE_K8S_MINOR;
+use crate::import::checks::lints::POLICY_V1_SINCE_K8S_MINOR;
 use crate::import::objects::Object;
-use crate::import::selector::Selector;
-use crate::import::tree::YamlRef;
+use crate::import::objects::kinds::Kind;
+use crate::import::objects::selector::Selector;
+use crate::import::syntax::tree::YamlRef;
 
 /// The first minor version that enables `unhealthyPodEvictionPolicy` by default. Source: KEP-3017.
 const EVICTION_POLICY_SINCE_K8S_MINOR: u16 = 27;

@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 use super::change::BalancerChange;
 use super::edit::{Edit, FieldPath};
 use super::planner::{ManualChangeReason, PatchPlanner, PlannedEdits, WorkloadWithServices};
-use crate::import::apps::balancers::{
+use crate::import::apps::network::balancers::{
     ALB_ANNOTATION_PREFIX, ALB_HEALTH_CHECK_ANNOTATIONS, AWS_HEALTH_CHECK_ANNOTATIONS, AWS_LB_ANNOTATION_PREFIX,
     AZURE_LB_ANNOTATION_PREFIX, GKE_HEALTH_CHECK_FIELDS, READINESS_GATE_LABELS, find_gke_backend_config,
 };
-use crate::import::apps::routes::collect_backend_service_names;
-use crate::import::kinds::Kind;
+use crate::import::apps::network::routes::collect_backend_service_names;
 use crate::import::objects::Object;
-use crate::import::tables::Origin;
+use crate::import::objects::kinds::Kind;
+use crate::import::output::tables::Origin;
 
 const CONNECTION_DRAINING_PATCH_COMMENT: &str =
     "Lets requests in flight finish when the load balancer removes a target.";

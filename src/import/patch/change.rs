@@ -80,7 +80,7 @@ pub(super) enum BalancerChange {
     KeepUnhealthyConnections,
     ReadinessGate,
     /// Changes a health check setting. `index` is its position in
-    /// [`HEALTH_CHECK_SETTING_KEYS`](crate::import::apps::balancers::CHECK_KEYS).
+    /// [`HEALTH_CHECK_SETTING_KEYS`](crate::import::apps::network::balancers::HEALTH_CHECK_SETTING_KEYS).
     HealthCheck {
         index: usize,
         value: u64,
@@ -195,7 +195,7 @@ impl BalancerChange {
             "to_pods" if value.as_bool()? => BalancerChange::PodTargets,
             "preset" if value.as_str()?.ends_with("-ip") => BalancerChange::PodTargets,
             _ => BalancerChange::HealthCheck {
-                index: crate::import::apps::balancers::HEALTH_CHECK_SETTING_KEYS
+                index: crate::import::apps::network::balancers::HEALTH_CHECK_SETTING_KEYS
                     .iter()
                     .position(|known| *known == key)?,
                 value: toml_value_as_u64(value).or_else(|| duration_to_ceil_seconds(value))?,

@@ -4,7 +4,7 @@ use super::edit::{Edit, FieldPath};
 use super::planner::{ManualChangeReason, PatchPlanner, PlannedEdits};
 use super::pods::may_hold_secret;
 use crate::import::apps::App;
-use crate::import::apps::shutdown::mounted_config_maps;
+use crate::import::apps::lifecycle::shutdown::mounted_config_maps;
 
 impl<'a> PatchPlanner<'_, 'a> {
     /// Sets the `lameduck` period in the Corefile that the workload's pods mount.

@@ -2,7 +2,7 @@
 
 use super::yaml::{CommentedEntry, Yaml};
 use crate::import::objects::Object;
-use crate::import::tree::{YamlNode, YamlRef, YamlValue};
+use crate::import::syntax::tree::{YamlNode, YamlRef, YamlValue};
 
 /// API groups whose merge keys both kustomize and the API server know. A merge patch replaces the lists of other kinds.
 const BUILT_IN_GROUPS: [&str; 4] = ["", "apps", "autoscaling", "policy"];

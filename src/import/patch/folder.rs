@@ -8,10 +8,10 @@ use super::planner::{NewPdb, PatchPlanner};
 use super::yaml::{CommentedEntry, Yaml, format_comment};
 use crate::base::DynSort;
 use crate::config::escape::shell_quote;
-use crate::import::kinds::Kind;
-use crate::import::kustomize::PATCH_KUSTOMIZATION_HEADER;
-use crate::import::naming::UniqueNameAllocator;
+use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, is_workload_kind};
+use crate::import::output::naming::UniqueNameAllocator;
+use crate::import::sources::kustomize::PATCH_KUSTOMIZATION_HEADER;
 
 /// The name of the script that applies the patch to a cluster.
 pub(crate) const APPLY_SCRIPT_FILE_NAME: &str = "apply.sh";

@@ -16,13 +16,13 @@ mod yaml;
 use std::collections::BTreeMap;
 
 use super::apps::App;
-use super::apps::lookup::ObjectIndex;
-use super::apps::services::Service;
+use super::apps::network::services::Service;
 use super::message::Unusable;
+use super::objects::lookup::ObjectIndex;
 use super::objects::{FlattenedObjects, Object};
-use super::read::{Document, Files};
-use super::tables::ScenarioTable;
-use super::tree::{YamlNode, YamlRef, YamlValue};
+use super::output::tables::ScenarioTable;
+use super::sources::read::{Document, Files};
+use super::syntax::tree::{YamlNode, YamlRef, YamlValue};
 use super::{Options, import_with_inspector};
 use crate::base::{CollectBTreeMap, Version};
 pub(crate) use change::SettingChangeRequest;

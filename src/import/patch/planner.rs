@@ -7,13 +7,13 @@ use super::edit::{Edit, EditedObject};
 use super::yaml::Yaml;
 use super::{PatchOutcome, ResolvedInput};
 use crate::base::{CollectBTreeMap, Version};
-use crate::import::apps::services::Service;
+use crate::import::apps::network::services::Service;
 use crate::import::apps::{App, WorkloadKind};
-use crate::import::kinds::Kind;
-use crate::import::naming::to_dns_label;
+use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, ObjectId};
-use crate::import::tables::Origin;
-use crate::import::tree::YamlRef;
+use crate::import::output::naming::to_dns_label;
+use crate::import::output::tables::Origin;
+use crate::import::syntax::tree::YamlRef;
 
 /// Labels and annotations that tools put on the objects that they deploy, each with the note for a patched object.
 const DEPLOY_TOOL_MARKERS: [(&[&str], &str); 2] = [

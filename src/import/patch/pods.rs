@@ -5,10 +5,13 @@ use super::edit::{Edit, FieldPath};
 use super::planner::{ManualChangeReason, PatchPlanner, PlannedEdits, WorkloadWithServices};
 use super::yaml::{CommentedEntry, Yaml};
 use crate::base::DynSort;
-use crate::import::apps::hooks::{self, PreStopEffect};
-use crate::import::apps::termination::{DEFAULT_GRACE_SECONDS, SLEEP_ACTION_SINCE_K8S_MINOR, serving_containers};
-use crate::import::apps::{App, mesh};
-use crate::import::tree::YamlRef;
+use crate::import::apps::App;
+use crate::import::apps::lifecycle::hooks::{self, PreStopEffect};
+use crate::import::apps::lifecycle::mesh;
+use crate::import::apps::lifecycle::termination::{
+    DEFAULT_GRACE_SECONDS, SLEEP_ACTION_SINCE_K8S_MINOR, serving_containers,
+};
+use crate::import::syntax::tree::YamlRef;
 
 /// The path of the preStop hook with which Envoy Gateway drains its proxies.
 const ENVOY_GATEWAY_SHUTDOWN_PATH: &str = "/shutdown/ready";

@@ -3,10 +3,10 @@
 use super::planner::{ManualChangeReason, PatchPlanner};
 use super::yaml::{CommentedEntry, Yaml};
 use crate::import::apps::App;
-use crate::import::kinds::Kind;
+use crate::import::objects::kinds::Kind;
+use crate::import::objects::selector::Selector;
 use crate::import::objects::{Labels, Object, labels_at};
-use crate::import::selector::Selector;
-use crate::import::tree::YamlRef;
+use crate::import::syntax::tree::YamlRef;
 
 /// Parts of the names of labels whose values change with each release or rollout; an estimate.
 const VOLATILE_LABELS: [&str; 8] = ["version", "chart", "hash", "revision", "commit", "build", "-uid", "checksum"];

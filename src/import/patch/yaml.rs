@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use crate::config::{escaped, is_unsafe};
-use crate::import::tree::{YamlNode, YamlRef, YamlValue};
+use crate::import::syntax::tree::{YamlNode, YamlRef, YamlValue};
 
 /// The width at which comments are wrapped, in characters.
 const COMMENT_WIDTH: usize = 80;
@@ -175,7 +175,7 @@ mod tests {
     use proptest::test_runner::RngSeed;
 
     use super::*;
-    use crate::import::yaml::parse_documents;
+    use crate::import::syntax::yaml::parse_documents;
 
     fn arbitrary_text() -> impl Strategy<Value = String> {
         prop_oneof!["[a-z/][a-z0-9./=-]{0,5}", "(?i)(yes|no|null|~|0x1f|1e3|010|)", "[ -~\n\t]{0,8}", "(?s).{0,5}"]

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use super::operator_rule::StorageProvisioner;
 use crate::import::apps::App;
-use crate::import::apps::lookup::ObjectIndex;
-use crate::import::apps::volumes::storage_class_of;
+use crate::import::apps::scheduling::volumes::storage_class_of;
 use crate::import::objects::Object;
-use crate::import::tree::{Location, YamlRef};
+use crate::import::objects::lookup::ObjectIndex;
+use crate::import::syntax::tree::{Location, YamlRef};
 
 /// The PersistentVolumeClaims that one storage system provides, and the workloads that mount them.
 #[derive(Debug, Default)]

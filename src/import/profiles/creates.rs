@@ -8,12 +8,12 @@ use super::query::{NamedQueries, ObjectQuery};
 use super::{Profile, Profiles};
 use crate::base::DynSort;
 use crate::config::{Item, Place, Problem, Reader, Sources, TextSpan, code};
-use crate::import::apps::lookup::ObjectIndex;
-use crate::import::kinds::Kind;
+use crate::import::objects::kinds::Kind;
+use crate::import::objects::lookup::ObjectIndex;
+use crate::import::objects::selector::Selector;
 use crate::import::objects::{FlattenedObjects, Labels, Object, is_workload_kind, labels_at};
-use crate::import::read::Document;
-use crate::import::selector::Selector;
-use crate::import::tree::{YamlNode, YamlValue};
+use crate::import::sources::read::Document;
+use crate::import::syntax::tree::{YamlNode, YamlValue};
 
 /// A `[[creates]]` table of a profile.
 #[derive(Clone, Debug)]
@@ -140,7 +140,7 @@ impl Profile {
 
 impl Profiles {
     /// Builds the objects that operators create for `objects`, and marks the custom resources that a profile knows.
-    pub(in crate::import) fn generate_operator_objects(&self, objects: &mut [Object<'_>]) -> Vec<Document> {
+    pub(crate) fn generate_operator_objects(&self, objects: &mut [Object<'_>]) -> Vec<Document> {
         for object in objects.iter_mut().filter(|object| object.kind == Kind::Other) {
             if self.iter().any(|profile| profile.recognizes_object_kind(object)) {
                 object.kind = Kind::KnownCustomResource;
@@ -171,10 +171,7 @@ impl Profiles {
 
 /// Returns `objects` plus the operator-created objects in `created` that the input lacks, sorted like the input
 /// objects.
-pub(in crate::import) fn merge_operator_objects<'a>(
-    objects: &[Object<'a>],
-    created: &'a [Document],
-) -> Vec<Object<'a>> {
+pub(crate) fn merge_operator_objects<'a>(objects: &[Object<'a>], created: &'a [Document]) -> Vec<Object<'a>> {
     let (mut all, created) = (objects.to_vec(), FlattenedObjects::from_documents(created).objects);
     if created.is_empty() {
         return all;

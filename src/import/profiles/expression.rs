@@ -3,7 +3,7 @@
 //! An expression is `[not] VALUE [OPERATOR VALUE]`. A value is one or more terms separated by `|`, of which the first
 //! that exists counts. A term is a dotted path, a literal, or `min` or `max` followed by paths.
 
-use crate::import::tree::{Location, YamlRef, YamlValue};
+use crate::import::syntax::tree::{Location, YamlRef, YamlValue};
 
 /// The top-level Kubernetes object fields that an expression's path may start with. Other paths start with a variable
 /// from [`ExprVariables`].

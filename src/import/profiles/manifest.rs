@@ -1,8 +1,8 @@
 //! The `manifest` of a `[[creates]]` table: YAML documents whose values may be expressions.
 
 use super::expression::{ExprValue, ExprVariables, Expression, ExpressionTemplate};
-use crate::import::parse::{self, ParseFailure};
-use crate::import::tree::{Location, YamlNode, YamlRef, YamlValue};
+use crate::import::syntax::parse::{self, ParseFailure};
+use crate::import::syntax::tree::{Location, YamlNode, YamlRef, YamlValue};
 
 /// The key in a templated YAML mapping that lists the conditions under which the mapping is generated.
 const TEMPLATE_CONDITION_KEY: &str = "$if";

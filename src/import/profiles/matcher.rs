@@ -3,8 +3,8 @@
 use crate::config::selector::{Operator, Selector};
 use crate::config::{Item, Reader, code};
 use crate::import::apps::App;
-use crate::import::pattern::Pattern;
-use crate::import::tree::YamlRef;
+use crate::import::syntax::pattern::Pattern;
+use crate::import::syntax::tree::YamlRef;
 
 /// Conditions on a workload's kind, name, images and labels, all of which must hold. An empty pattern list matches
 /// anything.

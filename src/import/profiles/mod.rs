@@ -23,7 +23,7 @@ use std::sync::LazyLock;
 
 use super::apps::App;
 use super::message::{Message, Unusable, code};
-use super::read::Files;
+use super::sources::read::Files;
 use crate::config::{Diagnostics, SourceId, Sources};
 use creates::OperatorCreationRule;
 use matcher::WorkloadMatcher;

@@ -6,30 +6,30 @@ use super::{Profile, Profiles};
 use crate::base::{Span, Version};
 use crate::config::{Item, Reader, code};
 use crate::import::apps::App;
-use crate::import::parse::{self, ParseFailure};
-use crate::import::pattern::Pattern;
-use crate::import::tree::YamlNode;
+use crate::import::syntax::parse::{self, ParseFailure};
+use crate::import::syntax::pattern::Pattern;
+use crate::import::syntax::tree::YamlNode;
 
 /// The networking keys of a `[[workload]]` rule.
 #[derive(Clone, Debug, Default)]
-pub(in crate::import) struct NetworkRule {
-    pub(in crate::import) shutdown: Option<GracefulShutdownRule>,
+pub(crate) struct NetworkRule {
+    pub(crate) shutdown: Option<GracefulShutdownRule>,
     /// The `router` preset of a proxy that serves Gateways.
-    pub(in crate::import) router: Option<RouterPreset>,
-    pub(in crate::import) role: Option<NetworkRole>,
+    pub(crate) router: Option<RouterPreset>,
+    pub(crate) role: Option<NetworkRole>,
     /// The setting that makes a CNI plugin replace kube-proxy.
-    pub(in crate::import) replaces_kube_proxy: Option<ConfigMapFeatureFlag>,
+    pub(crate) replaces_kube_proxy: Option<ConfigMapFeatureFlag>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::import) enum RouterPreset {
+pub(crate) enum RouterPreset {
     Nginx,
     Envoy,
 }
 
 /// What a workload does for the cluster's network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::import) enum NetworkRole {
+pub(crate) enum NetworkRole {
     /// A DNS cache on each node, which reaches cluster DNS over TCP.
     DnsCache,
     /// Announces LoadBalancer Service addresses on the local network, like a MetalLB speaker.
@@ -40,96 +40,96 @@ pub(in crate::import) enum NetworkRole {
 
 /// How a product keeps serving after its pod starts to terminate.
 #[derive(Clone, Debug)]
-pub(in crate::import) struct GracefulShutdownRule {
+pub(crate) struct GracefulShutdownRule {
     /// Whether the product waits in its preStop hook. Otherwise it waits after SIGTERM.
-    pub(in crate::import) is_in_pre_stop: bool,
+    pub(crate) is_in_pre_stop: bool,
     /// The name of the setting that holds the shutdown duration in the pods' arguments, environment, annotations or
     /// mounted ConfigMaps.
-    pub(in crate::import) duration_setting_name: Option<String>,
-    pub(in crate::import) default_duration: Span,
+    pub(crate) duration_setting_name: Option<String>,
+    pub(crate) default_duration: Span,
     /// The duration to assume if none of the pods' ConfigMaps is in the input.
-    pub(in crate::import) duration_without_config_map: Option<Span>,
+    pub(crate) duration_without_config_map: Option<Span>,
     /// The HTTP probe path that fails while the product delays its shutdown.
-    pub(in crate::import) failing_probe_path: Option<String>,
+    pub(crate) failing_probe_path: Option<String>,
     /// Whether the product drains connections, telling each client that its connection is closing, before it exits.
-    pub(in crate::import) drains_connections: bool,
+    pub(crate) drains_connections: bool,
 }
 
 /// A key of a ConfigMap, and its values that turn a feature on.
 #[derive(Clone, Debug)]
-pub(in crate::import) struct ConfigMapFeatureFlag {
-    pub(in crate::import) config_map: String,
-    pub(in crate::import) key: String,
-    pub(in crate::import) enabling_values: Vec<Pattern>,
+pub(crate) struct ConfigMapFeatureFlag {
+    pub(crate) config_map: String,
+    pub(crate) key: String,
+    pub(crate) enabling_values: Vec<Pattern>,
 }
 
 /// The `[l2]` (layer 2 announcement) and `[[gateway]]` tables of a product profile.
 #[derive(Clone, Debug, Default)]
-pub(in crate::import) struct L2AndGatewaySettings {
-    pub(in crate::import) l2: Option<L2Announcer>,
-    pub(in crate::import) gateways: Vec<GatewayController>,
+pub(crate) struct L2AndGatewaySettings {
+    pub(crate) l2: Option<L2Announcer>,
+    pub(crate) gateways: Vec<GatewayController>,
 }
 
 /// `[l2]`: how a product announces the addresses of LoadBalancer Services. Paths are dotted field paths in a policy.
 #[derive(Clone, Debug)]
-pub(in crate::import) struct L2Announcer {
+pub(crate) struct L2Announcer {
     /// The scenario's `l2_announcement` preset.
-    pub(in crate::import) preset: String,
+    pub(crate) preset: String,
     /// The kind of the policy objects that enable layer 2 announcements.
-    pub(in crate::import) policy_kind: String,
+    pub(crate) policy_kind: String,
     /// The field path, in an announcement policy, of a flag that must be true for the policy to apply.
-    pub(in crate::import) enabled_field_path: Option<String>,
+    pub(crate) enabled_field_path: Option<String>,
     /// The field path, in an announcement policy, of the label selector (or list of selectors) that chooses Services.
-    pub(in crate::import) service_selector_path: Option<String>,
-    pub(in crate::import) node_selector_path: Option<String>,
+    pub(crate) service_selector_path: Option<String>,
+    pub(crate) node_selector_path: Option<String>,
     /// The field path, in an announcement policy, of the list of IP address pools that the policy covers.
-    pub(in crate::import) address_pools_path: Option<String>,
-    pub(in crate::import) pool_annotations: Vec<String>,
+    pub(crate) address_pools_path: Option<String>,
+    pub(crate) pool_annotations: Vec<String>,
     /// Text that enables layer 2 announcements if a ConfigMap in the namespace of the announcing pods contains it.
-    pub(in crate::import) enabling_config_text: Option<String>,
+    pub(crate) enabling_config_text: Option<String>,
     /// The `loadBalancerClass` values that the product serves, in addition to Services that set no class.
-    pub(in crate::import) load_balancer_classes: Vec<Pattern>,
-    pub(in crate::import) lease: Option<LeaseSettings>,
+    pub(crate) load_balancer_classes: Vec<Pattern>,
+    pub(crate) lease: Option<LeaseSettings>,
     /// For each boolean key of `l2_announcement`, the first version of the announcing product for which the key is
     /// true.
-    pub(in crate::import) feature_min_versions: Vec<(String, Version)>,
+    pub(crate) feature_min_versions: Vec<(String, Version)>,
 }
 
 /// The keys of a ConfigMap that set the timing of a leader election, and their defaults.
 #[derive(Clone, Debug)]
-pub(in crate::import) struct LeaseSettings {
-    pub(in crate::import) config_map: String,
-    pub(in crate::import) duration: (String, Span),
-    pub(in crate::import) renew_deadline: (String, Span),
+pub(crate) struct LeaseSettings {
+    pub(crate) config_map: String,
+    pub(crate) duration: (String, Span),
+    pub(crate) renew_deadline: (String, Span),
 }
 
 /// `[[gateway]]`: the data plane that a Gateway API controller gives each Gateway.
 #[derive(Clone, Debug)]
-pub(in crate::import) struct GatewayController {
+pub(crate) struct GatewayController {
     /// Patterns for a GatewayClass's `controllerName`.
-    pub(in crate::import) controller_names: Vec<Pattern>,
+    pub(crate) controller_names: Vec<Pattern>,
     /// Name patterns of the GatewayClasses that the product installs itself, and that the input therefore often lacks.
-    pub(in crate::import) gateway_classes: Vec<Pattern>,
-    pub(in crate::import) data_plane: DataPlane,
+    pub(crate) gateway_classes: Vec<Pattern>,
+    pub(crate) data_plane: DataPlane,
     /// Templates of the objects that the Gateway controller creates for each Gateway, with placeholders in their
     /// scalars.
-    pub(in crate::import) manifests: Vec<YamlNode>,
+    pub(crate) manifests: Vec<YamlNode>,
     /// The namespace to assume for the Gateway controller if the input does not show it.
-    pub(in crate::import) default_namespace: String,
+    pub(crate) default_namespace: String,
     /// Pairs of a field in a Gateway's parameter object and the generated object's field that it sets, each as
     /// `Kind.path`.
-    pub(in crate::import) parameter_mappings: Vec<(String, String)>,
+    pub(crate) parameter_mappings: Vec<(String, String)>,
     /// Source fields that change the data plane in a way that `parameters` cannot express.
-    pub(in crate::import) unsupported_fields: Vec<String>,
+    pub(crate) unsupported_fields: Vec<String>,
     /// Whether a Gateway's parameters add to those of its class. Otherwise they replace them.
-    pub(in crate::import) merges_parameters: bool,
+    pub(crate) merges_parameters: bool,
     /// The key of the label that marks a ConfigMap as the defaults of a GatewayClass. Its value is the class's name.
-    pub(in crate::import) class_defaults_label: Option<String>,
+    pub(crate) class_defaults_label: Option<String>,
 }
 
 /// The kind of proxy or load balancer that forwards a Gateway's requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::import) enum DataPlane {
+pub(crate) enum DataPlane {
     /// The controller creates a Deployment of proxies for each Gateway.
     Deployment,
     /// Every node accepts the Gateway's connections, through the Gateway's Service.
@@ -289,17 +289,13 @@ fn parse_manifests(item: &Item<'_>) -> Vec<YamlNode> {
 
 impl Profile {
     /// Whether the workload matches a rule of this profile whose network settings satisfy `is_wanted`.
-    pub(in crate::import) fn has_network_rule_for(
-        &self,
-        app: &App<'_>,
-        is_wanted: impl Fn(&NetworkRule) -> bool,
-    ) -> bool {
+    pub(crate) fn has_network_rule_for(&self, app: &App<'_>, is_wanted: impl Fn(&NetworkRule) -> bool) -> bool {
         let matches = |matchers: &[WorkloadMatcher]| matchers.iter().any(|matcher| matcher.matches(app));
         self.workload_rules.iter().any(|rule| is_wanted(&rule.network) && matches(&rule.matchers))
     }
 
     /// Returns the first workload to which the profile assigns the network role `role`, such as DNS cache.
-    pub(in crate::import) fn find_workload_with_role<'r, 'a>(
+    pub(crate) fn find_workload_with_role<'r, 'a>(
         &self,
         apps: &'r [App<'a>],
         role: NetworkRole,
@@ -311,7 +307,7 @@ impl Profile {
 impl Profiles {
     /// Returns the first setting that `pick` extracts from a network rule matching the workload, with the profile that
     /// has the rule.
-    pub(in crate::import) fn find_network_setting<'p, T>(
+    pub(crate) fn find_network_setting<'p, T>(
         &'p self,
         app: &App<'_>,
         pick: impl Fn(&'p NetworkRule) -> Option<T>,
@@ -322,11 +318,11 @@ impl Profiles {
         Some((profile, value))
     }
 
-    pub(in crate::import) fn l2_announcers(&self) -> impl Iterator<Item = (&Profile, &L2Announcer)> {
+    pub(crate) fn l2_announcers(&self) -> impl Iterator<Item = (&Profile, &L2Announcer)> {
         self.iter().filter_map(|profile| Some((profile, profile.network.l2.as_ref()?)))
     }
 
-    pub(in crate::import) fn gateway_controllers(&self) -> impl Iterator<Item = (&Profile, &GatewayController)> {
+    pub(crate) fn gateway_controllers(&self) -> impl Iterator<Item = (&Profile, &GatewayController)> {
         self.iter().flat_map(|profile| profile.network.gateways.iter().map(move |gateway| (profile, gateway)))
     }
 }

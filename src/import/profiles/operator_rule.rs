@@ -5,8 +5,8 @@ use super::matcher::{LabelPatterns, parse_glob_patterns};
 use super::query::{NamedQueries, ObjectQuery};
 use crate::config::printed::{printed_key, printed_value};
 use crate::config::{Entry, Item, Problem, Reader, Setting, Values, code};
-use crate::import::pattern::Pattern;
-use crate::import::tables::toml_string;
+use crate::import::output::tables::toml_string;
+use crate::import::syntax::pattern::Pattern;
 use crate::world::spec::{EVICTION_SETTINGS_SCHEMA, OPERATOR_SETTINGS_SCHEMA, REPLICATION_SETTINGS_SCHEMA};
 
 /// The variables that every expression in a profile's rule may use, in addition to those from its `lookup` table.

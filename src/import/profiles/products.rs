@@ -9,16 +9,16 @@ use super::operator_rule::OperatorRule;
 use super::roles::ServicesByLabel;
 use super::scenario_keys::ProductSettings;
 use super::{Profile, Profiles};
-use crate::import::apps::lookup::ObjectIndex;
+use crate::import::apps::scheduling::inventory::NodeInventory;
 use crate::import::apps::{App, WorkloadKind};
-use crate::import::gaps::{Gap, UnsimulatedPart};
-use crate::import::inventory::NodeInventory;
-use crate::import::kinds::Kind;
 use crate::import::message::{Message, code};
+use crate::import::objects::kinds::Kind;
+use crate::import::objects::lookup::ObjectIndex;
 use crate::import::objects::{Object, ObjectId};
-use crate::import::pattern::Pattern;
-use crate::import::tables::{Origin, ScenarioTable, toml_array, toml_string};
-use crate::import::tree::YamlRef;
+use crate::import::output::gaps::{Gap, UnsimulatedPart};
+use crate::import::output::tables::{Origin, ScenarioTable, toml_array, toml_string};
+use crate::import::syntax::pattern::Pattern;
+use crate::import::syntax::tree::YamlRef;
 use crate::world::spec::MAX_COPIES_OR_VOLUMES;
 
 /// The workloads that one rule describes as one installation of a product.
@@ -40,13 +40,13 @@ struct ConfiguredProduct<'p> {
 
 /// The products, such as operators and databases, that the product profiles recognize among the imported workloads.
 #[derive(Default)]
-pub(in crate::import) struct DetectedProducts<'p, 'a> {
+pub(crate) struct DetectedProducts<'p, 'a> {
     products: Vec<ConfiguredProduct<'p>>,
     /// The indexes of the workloads behind each Service that selects pods by a leader or follower label.
-    pub(in crate::import) workloads_by_role_service: BTreeMap<ObjectId<'a>, BTreeSet<usize>>,
+    pub(crate) workloads_by_role_service: BTreeMap<ObjectId<'a>, BTreeSet<usize>>,
     /// The PodDisruptionBudgets that an operator changes during a drain, so that their present limits do not apply.
     operator_pdbs: BTreeSet<ObjectId<'a>>,
-    pub(in crate::import) warnings: Vec<Message>,
+    pub(crate) warnings: Vec<Message>,
 }
 
 /// The imported workloads and objects that the rules of product profiles are matched against.
@@ -88,7 +88,7 @@ impl Profiles {
     }
 
     /// Matches the product profiles' rules against the workloads. `format_location` formats a location as `FILE:LINE`.
-    pub(in crate::import) fn detect_installed_products<'p, 'a>(
+    pub(crate) fn detect_installed_products<'p, 'a>(
         &'p self,
         objects: &[Object<'a>],
         apps: &[App<'a>],
@@ -291,14 +291,14 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
     }
 
     /// The PodDisruptionBudgets among `objects` whose limits stay as they are during a drain.
-    pub(in crate::import) fn pdbs_not_managed_by_operator(&self, objects: &[Object<'a>]) -> Vec<Object<'a>> {
+    pub(crate) fn pdbs_not_managed_by_operator(&self, objects: &[Object<'a>]) -> Vec<Object<'a>> {
         let is_plain =
             |object: &&Object<'a>| object.kind == Kind::Pdb && !self.operator_pdbs.contains(&object.identity());
         objects.iter().filter(is_plain).copied().collect()
     }
 
     /// Writes the `replication` and `operator` keys. Call this after autoscalers have been applied.
-    pub(in crate::import) fn add_replication_settings(&self, apps: &mut [App<'_>]) {
+    pub(crate) fn add_replication_settings(&self, apps: &mut [App<'_>]) {
         for ConfiguredProduct { installation, settings: keys } in &self.products {
             let first = installation.workload_indices[0];
             apps[first].table.unsimulated_inputs.extend(keys.unsimulated_inputs.iter().cloned());
@@ -331,7 +331,7 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
     }
 
     /// Sets `leader_node` for each application whose leader is labelled in a live cluster.
-    pub(in crate::import) fn add_initial_leaders(&self, apps: &mut [App<'_>], inventory: &NodeInventory) {
+    pub(crate) fn add_initial_leaders(&self, apps: &mut [App<'_>], inventory: &NodeInventory) {
         for ConfiguredProduct { installation, settings: keys } in
             self.products.iter().filter(|it| it.installation.rule.is_replicated)
         {
@@ -353,7 +353,7 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
 
     /// Adds `evictions` settings to the `[[webhook]]` tables that a product profile describes, and removes the report
     /// in `cluster` that they are not simulated. Reports a described webhook that is missing from the input.
-    pub(in crate::import) fn add_eviction_webhook_settings(
+    pub(crate) fn add_eviction_webhook_settings(
         &self,
         webhooks: &mut [ScenarioTable],
         apps: &mut [App<'_>],

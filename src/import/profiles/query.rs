@@ -2,9 +2,9 @@
 
 use super::expression::{ExprValue, ExprVariables, ExpressionTemplate};
 use crate::config::Item;
-use crate::import::apps::lookup::ObjectIndex;
 use crate::import::objects::Object;
-use crate::import::pattern::Pattern;
+use crate::import::objects::lookup::ObjectIndex;
+use crate::import::syntax::pattern::Pattern;
 
 /// A query for Kubernetes objects, written as `KIND.GROUP` and optionally followed by a name pattern or
 /// `LABEL=PATTERN`.

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use super::operator_rule::{OperatorRule, RoleLabel};
 use crate::import::apps::{App, SelectedPodCount};
-use crate::import::kinds::Kind;
+use crate::import::objects::kinds::Kind;
+use crate::import::objects::selector::Selector;
 use crate::import::objects::{Object, labels_at};
-use crate::import::selector::Selector;
 
 /// The Services of the input, by their namespace and each label and value in their selector.
 pub(super) struct ServicesByLabel<'a>(BTreeMap<[&'a str; 3], Vec<Object<'a>>>);

@@ -4,10 +4,10 @@ use super::Profile;
 use super::expression::{ExprValue, ExprVariables};
 use super::operator_rule::{AssignedValue, KeyAssignment, OperatorRule};
 use crate::config::{Diagnostics, Entry, Kind, Reader, Setting, Sources, Values, parse};
-use crate::import::gaps::{Gap, UnsimulatedPart};
 use crate::import::objects::Object;
-use crate::import::tables::{Origin, TomlLine, toml_string};
-use crate::import::tree::Location;
+use crate::import::output::gaps::{Gap, UnsimulatedPart};
+use crate::import::output::tables::{Origin, TomlLine, toml_string};
+use crate::import::syntax::tree::Location;
 use crate::world::spec::REPLICATION_SETTINGS_SCHEMA;
 
 /// Prefixes of the `operator` keys that are set on every workload of an application, not only on its main workload.

@@ -43,7 +43,7 @@ fn flow_style_manifest(api_version: &str, kind: &str, metadata: &str, other_fiel
 /// Whether a key of `[app.web]` has an assumed value.
 fn is_web_key_assumed(imported: &Imported, key: &str) -> bool {
     let mut rows = imported.tables.iter().filter(|table| table.header == "[app.web]").flat_map(|table| &table.lines);
-    rows.any(|row| row.key == key && matches!(row.origin, super::tables::Origin::Guessed(_)))
+    rows.any(|row| row.key == key && matches!(row.origin, super::output::tables::Origin::Guessed(_)))
 }
 
 /// Whether a field is listed as not simulated.

@@ -4,8 +4,8 @@ use super::{NodePoolReader, PoolSize, Resource};
 use crate::import::cluster::subnets::{AddressRange, AddressesPerNode, NodeGroupSubnet};
 use crate::import::cluster::upgrade_tools::toml_duration;
 use crate::import::cluster::{Cluster, NodePool, UpgradeTool, toml_int_or_percent};
-use crate::import::tables::{Sourced, toml_string};
-use crate::import::tree::YamlRef;
+use crate::import::output::tables::{Sourced, toml_string};
+use crate::import::syntax::tree::YamlRef;
 
 /// The number of zones in which a regional GKE cluster has nodes by default.
 const REGIONAL_CLUSTER_ZONE_COUNT: u32 = 3;

@@ -8,16 +8,16 @@ mod gke;
 
 use super::upgrade_tools::strategy_of_largest_pool;
 use super::{Cluster, NodePool, Taint, UpgradeTool, to_owned_pairs};
-use crate::import::kinds::Kind;
-use crate::import::naming::UniqueNameAllocator;
 use crate::import::objects::Object;
-use crate::import::tables::{Sourced, UnsupportedField};
-use crate::import::terraform::{
+use crate::import::objects::kinds::Kind;
+use crate::import::output::naming::UniqueNameAllocator;
+use crate::import::output::tables::{Sourced, UnsupportedField};
+use crate::import::sources::terraform::{
     AKS_CLUSTER_TF_TYPE, AKS_NODE_POOL_TF_TYPE, EKS_CLUSTER_TF_TYPE, EKS_NODE_GROUP_TF_TYPE, GKE_CLUSTER_TF_TYPE,
     GKE_NODE_POOL_TF_TYPE,
 };
-use crate::import::tree::YamlRef;
-use crate::import::versions::parse_version_and_has_patch;
+use crate::import::syntax::tree::YamlRef;
+use crate::import::syntax::versions::parse_version_and_has_patch;
 
 /// The most zones that a `[[node_pool]]` accepts.
 const MAX_ZONES: u32 = 100;

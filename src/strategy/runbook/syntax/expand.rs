@@ -351,7 +351,10 @@ fn split_ssh_arguments(mut arguments: &[String]) -> Result<(&str, &[String]), Us
                 rest
             }
             command => {
-                return Ok((destination.ok_or_else(|| UsageError::new("`ssh` needs a node", SSH_USAGE_HELP))?, command));
+                return Ok((
+                    destination.ok_or_else(|| UsageError::new("`ssh` needs a node", SSH_USAGE_HELP))?,
+                    command,
+                ));
             }
         };
     }

@@ -1,0 +1,291 @@
+//! preStop hooks: how long a hook keeps its container serving, as far as the manifest shows.
+
+use crate::import::syntax::tree::YamlRef;
+
+/// The effect of a preStop hook.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum PreStopEffect {
+    /// The hook sleeps while the container keeps serving. `native` means the kubelet's own `sleep` action.
+    Sleeps { millis: u64, is_sleep_action: bool },
+    /// The preStop hook runs an action whose duration the manifest does not show, so `millis` is an estimate.
+    Estimated { millis: u64, reason: &'static str },
+    /// The hook fails or stops the server immediately. `reason` completes the sentence "the preStop hook ...".
+    NoDelay { reason: &'static str },
+}
+
+impl PreStopEffect {
+    /// How long the container keeps serving, in milliseconds.
+    pub(crate) const fn sigterm_delay_millis(&self) -> u64 {
+        match self {
+            PreStopEffect::Sleeps { millis, .. } | PreStopEffect::Estimated { millis, .. } => *millis,
+            PreStopEffect::NoDelay { .. } => 0,
+        }
+    }
+}
+
+const UNKNOWN_DURATION_HOOK: PreStopEffect = PreStopEffect::Estimated {
+    millis: 5_000,
+    reason: "estimate; the manifest does not show how long the preStop hook takes",
+};
+const SINGLE_REQUEST_HOOK_EFFECT: PreStopEffect =
+    PreStopEffect::Estimated { millis: 1_000, reason: "estimated time for a preStop hook that sends one request" };
+
+pub(crate) const SHELLS: [&str; 5] = ["sh", "bash", "ash", "dash", "zsh"];
+/// Commands that only run their arguments as another command.
+const WRAPPER_COMMANDS: [&str; 8] = ["exec", "command", "env", "busybox", "nohup", "sudo", "time", "{"];
+/// Shell keywords that introduce a command which may run any number of times.
+const SHELL_KEYWORDS: [&str; 8] = ["if", "then", "else", "elif", "while", "until", "do", "!"];
+/// Commands that return immediately.
+const INSTANTLY_RETURNING_COMMANDS: [&str; 13] =
+    ["echo", "printf", "touch", "rm", "true", ":", "set", "cd", "exit", "wait", "fi", "done", "}"];
+
+/// Interprets a `preStop` handler.
+///
+/// Source: kubernetes/api `core/v1/types.go`: `ExecAction` runs its command without a shell, and a `tcpSocket` handler
+/// of a lifecycle hook fails.
+pub(crate) fn analyze_pre_stop_hook(hook: YamlRef<'_>) -> PreStopEffect {
+    if let Some(seconds) = hook.u64_at("sleep.seconds") {
+        return PreStopEffect::Sleeps { millis: seconds.saturating_mul(1000), is_sleep_action: true };
+    }
+    if hook.field("httpGet").is_some() {
+        return SINGLE_REQUEST_HOOK_EFFECT;
+    }
+    if hook.field("tcpSocket").is_some() {
+        return PreStopEffect::NoDelay { reason: "uses tcpSocket, which the kubelet does not support in hooks" };
+    }
+    let command: Vec<&str> = hook.items_at("exec.command").filter_map(YamlRef::text).collect();
+    match command.first() {
+        None => PreStopEffect::NoDelay { reason: "has no command" },
+        Some(program) if program.contains(char::is_whitespace) => PreStopEffect::NoDelay {
+            reason: "has its arguments in the program name, but exec hooks run without a shell",
+        },
+        Some(_) => combined_hook_effect(&exec_command_effects(&command)),
+    }
+}
+
+/// Whether a preStop hook only sleeps, so that it can be replaced with a longer sleep.
+pub(crate) fn hook_only_sleeps(hook: YamlRef<'_>) -> bool {
+    let is_wait = |word: &str| {
+        let program = base_name(word);
+        SHELLS.contains(&program)
+            || matches!(program, "-c" | "exec" | "sleep")
+            || parse_sleep_operand_millis(word).is_some()
+    };
+    let command: Vec<&str> = hook.items_at("exec.command").filter_map(YamlRef::text).collect();
+    let waits = !command.is_empty() && command.iter().flat_map(|part| part.split_whitespace()).all(is_wait);
+    waits || hook.get("sleep").is_some()
+}
+
+/// The effect of one command in a preStop hook.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum HookCommandEffect {
+    /// Sleeps for this many milliseconds.
+    Sleep(u64),
+    /// The hook command does work whose duration must be estimated.
+    EstimatedWork(PreStopEffect),
+    /// The hook command makes the server stop accepting connections.
+    StopsServer,
+    /// The hook command returns immediately.
+    ReturnsImmediately,
+}
+
+/// Combines the steps of a preStop hook. Only the time before the server is stopped counts.
+fn combined_hook_effect(steps: &[HookCommandEffect]) -> PreStopEffect {
+    let serving = steps.iter().take_while(|step| **step != HookCommandEffect::StopsServer);
+    let (mut slept, mut work) = (0_u64, None);
+    for step in serving {
+        match step {
+            HookCommandEffect::Sleep(millis) => slept = slept.saturating_add(*millis),
+            HookCommandEffect::EstimatedWork(hook) => work = work.or(Some(*hook)),
+            HookCommandEffect::StopsServer | HookCommandEffect::ReturnsImmediately => {}
+        }
+    }
+    match work {
+        _ if slept > 0 => PreStopEffect::Sleeps { millis: slept, is_sleep_action: false },
+        Some(hook) => hook,
+        None if steps.contains(&HookCommandEffect::StopsServer) => {
+            PreStopEffect::NoDelay { reason: "stops the server before it waits" }
+        }
+        None => {
+            PreStopEffect::NoDelay { reason: "returns at once, because it has no foreground `sleep` with a duration" }
+        }
+    }
+}
+
+/// Whether `program` is a shell and `flag` makes it run its next argument as a script.
+pub(crate) fn is_shell_script_flag(program: &str, flag: &str) -> bool {
+    SHELLS.contains(&base_name(program)) && flag.starts_with('-') && !flag.starts_with("--") && flag.contains('c')
+}
+
+/// Splits an exec command into steps. A shell runs only the first argument after `-c`.
+fn exec_command_effects(command: &[&str]) -> Vec<HookCommandEffect> {
+    let command = skip_leading_words(command, &WRAPPER_COMMANDS);
+    match command.iter().position(|flag| is_shell_script_flag(command[0], flag)) {
+        Some(flag) => command[flag + 1..]
+            .iter()
+            .find(|word| !word.starts_with('-'))
+            .map_or(Vec::new(), |it| shell_script_effects(it)),
+        None => vec![classify_hook_command(command)],
+    }
+}
+
+/// Splits a shell script into steps. Quoting is ignored.
+fn shell_script_effects(text: &str) -> Vec<HookCommandEffect> {
+    let text = text.replace("\\\n", " ").replace("&&", ";").replace(">&", ">").replace("&>", ">");
+    let joins_jobs = text.split(|c: char| c.is_whitespace() || c == ';').any(|word| word == "wait");
+    let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
+    let mut steps = Vec::new();
+    for list in lines.flat_map(|line| line.split_inclusive([';', '&'])) {
+        let is_detached = list.ends_with('&') && !joins_jobs;
+        // In a shell script, a command after `||` runs only on failure, so it is ignored.
+        let pipeline = list.trim_end_matches([';', '&']).split("||").next().unwrap_or_default();
+        for command in pipeline.split('|') {
+            let words: Vec<&str> =
+                command.split_whitespace().map(|it| it.trim_matches(['"', '\'', '(', ')'])).collect();
+            let rest = skip_leading_words(&words, &SHELL_KEYWORDS);
+            steps.push(match classify_hook_command(skip_leading_words(rest, &WRAPPER_COMMANDS)) {
+                HookCommandEffect::Sleep(_) | HookCommandEffect::EstimatedWork(_) if is_detached => {
+                    HookCommandEffect::ReturnsImmediately
+                }
+                HookCommandEffect::Sleep(millis) if rest.len() < words.len() => {
+                    HookCommandEffect::EstimatedWork(PreStopEffect::Estimated {
+                        millis,
+                        reason: "estimate; the preStop hook sleeps in a loop or under a condition, counted once",
+                    })
+                }
+                step => step,
+            });
+        }
+    }
+    steps
+}
+
+fn classify_hook_command(command: &[&str]) -> HookCommandEffect {
+    let Some((program, arguments)) = command.split_first() else { return HookCommandEffect::ReturnsImmediately };
+    let has = |words: &[&str]| arguments.iter().any(|argument| words.contains(argument));
+    let work = |millis, reason| HookCommandEffect::EstimatedWork(PreStopEffect::Estimated { millis, reason });
+    match base_name(program) {
+        "sleep" => match arguments.first() {
+            Some(duration) if duration.contains('$') => HookCommandEffect::EstimatedWork(UNKNOWN_DURATION_HOOK),
+            duration => duration
+                .and_then(|it| parse_sleep_operand_millis(it))
+                .map_or(HookCommandEffect::ReturnsImmediately, HookCommandEffect::Sleep),
+        },
+        "kill" | "pkill" | "killall" if has(&["-0"]) => HookCommandEffect::ReturnsImmediately,
+        "kill" | "pkill" | "killall" | "wait-shutdown" => HookCommandEffect::StopsServer,
+        "nginx" | "openresty" | "apachectl" | "apache2ctl" | "httpd" if has(&["quit", "stop", "graceful-stop"]) => {
+            HookCommandEffect::StopsServer
+        }
+        "pg_ctl" | "mysqladmin" | "redis-cli" | "rabbitmqctl" if has(&["stop", "stop_app", "shutdown"]) => {
+            HookCommandEffect::StopsServer
+        }
+        "nodetool" if has(&["drain"]) => HookCommandEffect::StopsServer,
+        "nodetool" => work(30_000, "estimated time for `nodetool` to hand over a Cassandra node's data"),
+        "rabbitmqctl" | "rabbitmq-upgrade" => work(15_000, "estimated time for RabbitMQ to hand over its queues"),
+        "calico-node" => work(1_000, "estimated time for Calico to mark its node as shutting down"),
+        "curl" | "wget" => HookCommandEffect::EstimatedWork(SINGLE_REQUEST_HOOK_EFFECT),
+        name if INSTANTLY_RETURNING_COMMANDS.contains(&name) => HookCommandEffect::ReturnsImmediately,
+        _ => sleep_call_millis(command)
+            .map_or(HookCommandEffect::EstimatedWork(UNKNOWN_DURATION_HOOK), HookCommandEffect::Sleep),
+    }
+}
+
+/// The duration of a call such as `time.sleep(10)` in an inline program, in milliseconds.
+fn sleep_call_millis(command: &[&str]) -> Option<u64> {
+    command.iter().find_map(|word| parse_sleep_operand_millis(word.split_once("sleep(")?.1.split(')').next()?))
+}
+
+/// Parses an operand of sleep(1), such as `5` or `1m`, into milliseconds.
+fn parse_sleep_operand_millis(operand: &str) -> Option<u64> {
+    let units = [('s', 1e3), ('m', 60e3), ('h', 3_600e3)];
+    let with_unit = units.into_iter().find_map(|(unit, millis)| Some((operand.strip_suffix(unit)?, millis)));
+    let (number, millis) = with_unit.unwrap_or((operand, 1e3));
+    number.parse::<f64>().ok().filter(|count| count.is_finite() && *count >= 0.0).map(|count| (count * millis) as u64)
+}
+
+fn skip_leading_words<'c, 'w>(command: &'c [&'w str], prefixes: &[&str]) -> &'c [&'w str] {
+    &command[command.iter().take_while(|word| prefixes.contains(&base_name(word))).count()..]
+}
+
+pub(crate) fn base_name(path: &str) -> &str {
+    path.rsplit('/').next().unwrap_or(path)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::import::syntax::yaml::parse_documents;
+
+    fn with_parsed_yaml<T>(text: &str, interpret: impl Fn(YamlRef<'_>) -> T) -> T {
+        let node = parse_documents(text, 1, &mut Vec::new()).expect("it is YAML").remove(0);
+        interpret(YamlRef { file_index: 0, node: &node })
+    }
+
+    fn analyze_exec_hook(command: &str) -> PreStopEffect {
+        with_parsed_yaml(&format!("exec: {{command: [{command}]}}"), analyze_pre_stop_hook)
+    }
+
+    #[test]
+    fn a_hook_delays_sigterm_by_the_time_it_sleeps_before_it_stops_the_server() {
+        for (command, millis) in [
+            ("sh, -c, 'sleep 15'", 15_000),
+            ("/bin/sleep, '5'", 5_000),
+            ("/bin/busybox, sleep, '0.5'", 500),
+            ("bash, -ec, 'sleep 1m && nginx -s quit'", 60_000),
+            ("sh, -c, 'sleep 5; kill 1; sleep 10'", 5_000),
+            ("sh, -c, 'curl localhost/drain >/dev/null 2>&1 || true; sleep 20'", 20_000),
+            ("sh, -c, 'sleep 10 & wait'", 10_000),
+            ("python, -c, 'import time; time.sleep(12)'", 12_000),
+        ] {
+            assert_eq!(
+                analyze_exec_hook(command),
+                PreStopEffect::Sleeps { millis, is_sleep_action: false },
+                "{command}"
+            );
+        }
+        assert_eq!(
+            with_parsed_yaml("sleep: {seconds: 20}", analyze_pre_stop_hook),
+            PreStopEffect::Sleeps { millis: 20_000, is_sleep_action: true }
+        );
+    }
+
+    #[test]
+    fn a_hook_that_fails_or_stops_the_server_first_does_not_delay_sigterm() {
+        for command in [
+            "'sleep 15'",
+            "sh, -c, sleep, '15'",
+            "sh, -c, 'kill -TERM 1; sleep 15'",
+            "sh, -c, 'nginx -s quit; sleep 30'",
+            "sh, -c, 'sleep 15 &'",
+            "sh, -c, 'echo sleep 15'",
+            "/wait-shutdown",
+            "/bin/sh, -c, nodetool drain",
+        ] {
+            assert!(matches!(analyze_exec_hook(command), PreStopEffect::NoDelay { .. }), "{command}");
+        }
+        assert!(matches!(
+            with_parsed_yaml("tcpSocket: {port: 80}", analyze_pre_stop_hook),
+            PreStopEffect::NoDelay { .. }
+        ));
+    }
+
+    #[test]
+    fn a_hook_whose_command_shows_no_duration_gets_an_estimated_delay() {
+        assert_eq!(analyze_exec_hook("/opt/leave.sh, '--token=secret'"), UNKNOWN_DURATION_HOOK);
+        assert_eq!(analyze_exec_hook("sh, -c, 'sleep $DELAY'"), UNKNOWN_DURATION_HOOK);
+        assert!(matches!(
+            analyze_exec_hook("sh, -c, 'while true; do sleep 1; done'"),
+            PreStopEffect::Estimated { millis: 1_000, .. }
+        ));
+    }
+
+    #[test]
+    fn sleep_only_hooks_are_distinguished_from_hooks_that_do_other_work() {
+        let waits = |text: &str| with_parsed_yaml(text, hook_only_sleeps);
+        let hooks =
+            ["sleep: {seconds: 5}", "exec: {command: [/bin/sh, -c, sleep 5s]}", "exec: {command: [sleep, '15']}"];
+        assert!(hooks.into_iter().all(waits));
+        let others = ["exec: {command: [sh, -c, 'sleep 5; nginx -s quit']}", "httpGet: {path: /drain, port: 80}"];
+        assert!(!others.into_iter().any(waits));
+    }
+}

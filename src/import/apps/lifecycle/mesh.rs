@@ -1,0 +1,178 @@
+//! Imports the sidecar proxy of a service mesh. All requests pass through the proxy, so they fail once either the proxy
+//! or the application stops.
+
+use super::hooks::analyze_pre_stop_hook;
+use crate::base::Version;
+use crate::config::quantity::span;
+use crate::import::apps::{App, WorkloadKind};
+use crate::import::objects::lookup::ObjectIndex;
+use crate::import::output::tables::{Origin, toml_seconds};
+use crate::import::syntax::tree::YamlRef;
+use crate::import::syntax::yaml::parse_documents;
+
+/// The pod annotation that overrides Istio's proxy configuration.
+pub(crate) const ISTIO_PROXY_CONFIG_ANNOTATION: &str = "proxy.istio.io/config";
+
+/// How to recognize a service mesh's sidecar proxy, and how that proxy shuts down.
+struct MeshProxyConventions {
+    /// The name of the proxy's container.
+    container_name: &'static str,
+    /// The annotations and labels that enable injection, in order of precedence: the pod's, then the namespace's.
+    injection_markers: &'static [&'static str],
+    /// The annotations that make the proxy a native sidecar.
+    native_sidecar_annotations: &'static [&'static str],
+    /// The first Kubernetes minor version on which the proxy is a native sidecar by default.
+    native_since_k8s_minor: Option<u16>,
+    /// How long the proxy keeps accepting connections after SIGTERM, in seconds.
+    accept_seconds_after_sigterm: u64,
+    /// The annotation that makes the proxy wait in a preStop hook for a number of seconds.
+    exit_delay_annotation: Option<&'static str>,
+}
+
+const KNOWN_SERVICE_MESHES: [MeshProxyConventions; 2] = [
+    // Sources: istio `pkg/envoy/agent.go` terminate (terminationDrainDuration, 5 s); upgrade notes of Istio 1.27.
+    MeshProxyConventions {
+        container_name: "istio-proxy",
+        injection_markers: &["sidecar.istio.io/inject", "istio-injection", "istio.io/rev"],
+        native_sidecar_annotations: &["sidecar.istio.io/nativeSidecar"],
+        native_since_k8s_minor: Some(33),
+        accept_seconds_after_sigterm: 5,
+        exit_delay_annotation: None,
+    },
+    // Source: linkerd.io, proxy configuration reference.
+    MeshProxyConventions {
+        container_name: "linkerd-proxy",
+        injection_markers: &["linkerd.io/inject"],
+        native_sidecar_annotations: &[
+            "config.linkerd.io/proxy-enable-native-sidecar",
+            "config.beta.linkerd.io/proxy-enable-native-sidecar",
+            "config.alpha.linkerd.io/proxy-enable-native-sidecar",
+        ],
+        native_since_k8s_minor: None,
+        accept_seconds_after_sigterm: 0,
+        exit_delay_annotation: Some("config.alpha.linkerd.io/proxy-wait-before-exit-seconds"),
+    },
+];
+
+/// Whether a container is the proxy of a mesh.
+pub(crate) fn is_mesh_proxy(container: &YamlRef<'_>) -> bool {
+    KNOWN_SERVICE_MESHES.iter().any(|mesh| container.text_at("name") == Some(mesh.container_name))
+}
+
+/// Sets `sidecar` if the pod spec contains a mesh proxy or the mesh will inject one.
+pub(crate) fn add_sidecar_key<'a>(app: &mut App<'a>, lookup: &ObjectIndex<'a>, version: Option<Version>) {
+    let serves =
+        matches!(app.workload_kind, WorkloadKind::Deployment | WorkloadKind::StatefulSet | WorkloadKind::DaemonSet);
+    // A mesh gateway consists only of the proxy, and pods on the host network get no sidecar.
+    if !serves || app.containers().all(|container| is_mesh_proxy(&container)) || app.pod_spec.is_true_at("hostNetwork")
+    {
+        return;
+    }
+    for mesh in &KNOWN_SERVICE_MESHES {
+        if let Some((value, origin)) =
+            existing_sidecar_toml_value(app, mesh).or_else(|| injected_sidecar_toml_value(app, lookup, mesh, version))
+        {
+            app.table.add_line("sidecar", value, origin);
+            return;
+        }
+    }
+}
+
+fn sidecar_toml_value(is_native: bool, pre_stop_seconds: u64) -> String {
+    match (is_native, pre_stop_seconds) {
+        (true, _) => "{ native = true }".to_owned(),
+        (false, 0) => "{}".to_owned(),
+        (false, count) => format!("{{ pre_stop = {} }}", toml_seconds(count)),
+    }
+}
+
+/// Returns the `sidecar` value for a proxy that is already in the pod spec, as in a live pod.
+fn existing_sidecar_toml_value(app: &App<'_>, mesh: &MeshProxyConventions) -> Option<(String, Origin)> {
+    let proxy = app.containers().find(|container| container.text_at("name") == Some(mesh.container_name))?;
+    let waits =
+        proxy.get("lifecycle.preStop").map_or(0, |at| analyze_pre_stop_hook(at).sigterm_delay_millis().div_ceil(1000));
+    let native = proxy.text_at("restartPolicy") == Some("Always");
+    Some((sidecar_toml_value(native, waits + mesh.accept_seconds_after_sigterm), Origin::Taken(proxy.location())))
+}
+
+/// An annotation or label of the workload's pods, or else of their namespace.
+fn pod_or_namespace_metadata_value<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>, name: &str) -> Option<&'a str> {
+    let namespace =
+        lookup.get_cluster_scoped("Namespace", app.object.namespace).and_then(|it| it.yaml.field("metadata"));
+    let owners = [app.object.yaml.get("spec.template.metadata"), namespace].into_iter().flatten();
+    let tables = owners.flat_map(|at| ["annotations", "labels"].map(|table| at.field(table)));
+    tables.flatten().find_map(|table| table.field(name)?.text())
+}
+
+/// The annotation or label that makes the mesh inject its proxy into the workload's pods.
+fn sidecar_injection_marker<'a>(
+    app: &App<'a>,
+    lookup: &ObjectIndex<'a>,
+    mesh: &MeshProxyConventions,
+) -> Option<&'static str> {
+    let (mark, word) = mesh
+        .injection_markers
+        .iter()
+        .find_map(|name| Some((*name, pod_or_namespace_metadata_value(app, lookup, name)?)))?;
+    (!matches!(word, "false" | "disabled")).then_some(mark)
+}
+
+/// Returns the `sidecar` value for a proxy that the mesh injects into each new pod.
+fn injected_sidecar_toml_value<'a>(
+    app: &App<'a>,
+    lookup: &ObjectIndex<'a>,
+    mesh: &MeshProxyConventions,
+    version: Option<Version>,
+) -> Option<(String, Origin)> {
+    let mark = sidecar_injection_marker(app, lookup, mesh)?;
+    let by_version =
+        || mesh.native_since_k8s_minor.zip(version).is_some_and(|(from, version)| version.at_least(1, from));
+    let native = mesh
+        .native_sidecar_annotations
+        .iter()
+        .find_map(|name| pod_or_namespace_metadata_value(app, lookup, name))
+        .map_or_else(by_version, |it| it == "true");
+    let configured = match mesh.exit_delay_annotation {
+        Some(name) => pod_or_namespace_metadata_value(app, lookup, name).and_then(|seconds| seconds.parse().ok()),
+        None => istio_drain_seconds(app),
+    };
+    let kind = if native { "a native sidecar" } else { "a regular container" };
+    let reason =
+        format!("`{mark}` makes the service mesh inject {} into each pod; simulated as {kind}", mesh.container_name);
+    Some((sidecar_toml_value(native, configured.unwrap_or(mesh.accept_seconds_after_sigterm)), Origin::assumed(reason)))
+}
+
+/// `terminationDrainDuration` in the pods' [`ISTIO_PROXY_CONFIG_ANNOTATION`], which is YAML or JSON, in whole seconds.
+fn istio_drain_seconds(app: &App<'_>) -> Option<u64> {
+    let config =
+        app.object.yaml.get("spec.template.metadata.annotations")?.field(ISTIO_PROXY_CONFIG_ANNOTATION)?.text()?;
+    let config = parse_documents(config, 1, &mut Vec::new()).ok()?;
+    let duration = span(config.first()?.child("terminationDrainDuration")?.text()?).ok()?;
+    Some(duration.as_secs_f64() as u64)
+}
+
+/// The pod annotations that configure an injected proxy.
+pub(crate) struct MeshProxyAnnotationNames {
+    /// The annotation that makes the proxy a native sidecar.
+    pub(crate) native_sidecar: &'static str,
+    /// The annotation that delays the proxy's shutdown, in seconds. `None` for Istio, which uses [`ISTIO_PROXY_CONFIG_ANNOTATION`].
+    pub(crate) exit_delay: Option<&'static str>,
+}
+
+/// Returns the annotations that configure the injected proxy, or `None` if no mesh injects one.
+pub(crate) fn mesh_proxy_annotation_names<'a>(
+    app: &App<'a>,
+    lookup: &ObjectIndex<'a>,
+) -> Option<MeshProxyAnnotationNames> {
+    let mesh = KNOWN_SERVICE_MESHES.iter().find(|mesh| {
+        existing_sidecar_toml_value(app, mesh).is_none() && sidecar_injection_marker(app, lookup, mesh).is_some()
+    })?;
+    // Unless the pods already use one, pick the last native-sidecar annotation: it is the oldest, so most versions of
+    // the mesh support it.
+    let native = mesh
+        .native_sidecar_annotations
+        .iter()
+        .find(|name| pod_or_namespace_metadata_value(app, lookup, name).is_some())
+        .or(mesh.native_sidecar_annotations.last())?;
+    Some(MeshProxyAnnotationNames { native_sidecar: native, exit_delay: mesh.exit_delay_annotation })
+}

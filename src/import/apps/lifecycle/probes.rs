@@ -1,0 +1,194 @@
+//! Imports a workload's probes, and measures its start-up time from its live pods.
+
+use crate::import::apps::{App, parse_timestamp_to_unix_seconds};
+use crate::import::objects::Object;
+use crate::import::output::gaps::{Gap, UnsimulatedPart};
+use crate::import::output::tables::toml_seconds;
+use crate::import::syntax::tree::{Location, YamlRef};
+
+/// The longest start-up that is measured, in seconds beyond what the probes allow; an estimate. A pod that became Ready
+/// later is assumed to have recovered from a failure.
+const MAX_START_UP_SAMPLE_SECONDS: u64 = 600;
+/// The default of a scenario's `start_up`; an estimate for a small web server.
+const ASSUMED_START_UP_TIME_TOML: &str = "{ uniform = [\"500ms\", \"2s\"] }";
+
+/// The timing of a probe, in seconds and counts.
+#[derive(Clone, Copy, Debug)]
+struct Probe<'a> {
+    yaml: YamlRef<'a>,
+    initial_delay_seconds: u64,
+    period_seconds: u64,
+    success_threshold: u64,
+    failure_threshold: u64,
+}
+
+impl<'a> Probe<'a> {
+    /// Returns the slowest probe named `probe_field` among the containers. A pod is Ready only once all its containers
+    /// are.
+    fn slowest_among_containers(app: &App<'a>, probe_field: &str) -> Option<Probe<'a>> {
+        let probes = app.containers().filter_map(|container| container.field(probe_field)).map(Probe::new);
+        probes.max_by_key(|probe| probe.initial_delay_seconds + probe.period_seconds * probe.success_threshold)
+    }
+
+    /// Reads a probe. Source of the defaults: kubernetes `pkg/apis/core/v1/defaults.go`, `SetDefaults_Probe`.
+    fn new(yaml: YamlRef<'a>) -> Probe<'a> {
+        let number = |field, default| nonzero_probe_field(yaml, field).unwrap_or(default).min(i32::MAX as u64);
+        Probe {
+            yaml,
+            initial_delay_seconds: number("initialDelaySeconds", 0),
+            period_seconds: number("periodSeconds", 10),
+            success_threshold: number("successThreshold", 1),
+            failure_threshold: number("failureThreshold", 3),
+        }
+    }
+
+    /// The earliest time after the container's start at which the probe can reach its failure threshold.
+    const fn seconds_until_failure(self) -> u64 {
+        self.initial_delay_seconds + self.period_seconds * (self.failure_threshold - 1)
+    }
+
+    /// The probe as an inline table with the keys that differ from the defaults.
+    fn to_toml(self) -> String {
+        let time = |field| nonzero_probe_field(self.yaml, field).map(toml_seconds);
+        let count = |field| nonzero_probe_field(self.yaml, field).map(|count| count.min(1000).to_string());
+        let keys = [
+            ("initial_delay", (self.initial_delay_seconds > 0).then(|| toml_seconds(self.initial_delay_seconds))),
+            ("period", time("periodSeconds")),
+            ("timeout", time("timeoutSeconds")),
+            ("success_threshold", count("successThreshold")),
+            ("failure_threshold", count("failureThreshold")),
+        ];
+        let parts: Vec<String> = keys.into_iter().filter_map(|(key, it)| Some(format!("{key} = {}", it?))).collect();
+        if parts.is_empty() { "{}".to_owned() } else { format!("{{ {} }}", parts.join(", ")) }
+    }
+}
+
+/// Reads a numeric field of a probe. Zero means the default, so it gives `None`.
+fn nonzero_probe_field(probe: YamlRef<'_>, field: &str) -> Option<u64> {
+    probe.u64_at(field).filter(|count| *count > 0)
+}
+
+/// Bounds on the time from a container's start until it serves, in seconds.
+#[derive(Clone, Copy, Debug)]
+struct StartUpTimeBounds {
+    min_seconds: u64,
+    max_seconds: u64,
+    /// The pod condition that the start-up time bounds come from.
+    location: Location,
+}
+
+/// Sets the workload's `readiness`, `liveness`, `startup` and `start_up` keys. Call this after its simulated clients
+/// have been added.
+pub(crate) fn add_probe_keys(app: &mut App<'_>) {
+    let [readiness, liveness, startup] =
+        ["readinessProbe", "livenessProbe", "startupProbe"].map(|field| Probe::slowest_among_containers(app, field));
+    app.table.unsimulated_inputs.extend(undefined_probe_port_gap(app));
+    let measured = estimate_start_up_from_pods(&app.pods, readiness, startup);
+    // A startup probe suspends the liveness probe until the container has started.
+    let restarts = if startup.is_some() { "startup" } else { "liveness" };
+    for (key, probe) in [("readiness", readiness), ("liveness", liveness), ("startup", startup)] {
+        let Some(probe) = probe else { continue };
+        // A simulated container fails every probe until it serves, but the real one survived its slow start. Delay the
+        // probe so that it does not kill the container.
+        match measured.filter(|start_up| key == restarts && start_up.max_seconds > probe.seconds_until_failure()) {
+            Some(start_up) => app.table.add_assumed(
+                key,
+                Probe { initial_delay_seconds: start_up.max_seconds, ..probe }.to_toml(),
+                "initial delay raised to `start_up`, because the live pods pass this probe before they are Ready",
+            ),
+            None => app.table.add_from_input(key, probe.to_toml(), probe.yaml.location()),
+        }
+    }
+    match measured {
+        Some(StartUpTimeBounds { min_seconds: least, max_seconds: most, location: spot }) => {
+            app.table.add_from_input(
+                "start_up",
+                format!("{{ uniform = [{}, {}] }}", toml_seconds(least), toml_seconds(most)),
+                spot,
+            );
+        }
+        None if app.has_clients() => {
+            let reason = "manifests do not specify start-up times; live pods with a readiness probe show them";
+            app.table.add_assumed("start_up", ASSUMED_START_UP_TIME_TOML, reason);
+        }
+        None => {}
+    }
+}
+
+/// Reports as not simulated a readiness or startup probe on a port name that its own container does not define. The
+/// kubelet discards every result of such a probe. Live pods show whether they are Ready, so they are not reported.
+///
+/// Sources: kubernetes `pkg/probe/util.go`, `ResolveContainerPort`; `pkg/kubelet/prober/worker.go`, `doProbe`.
+fn undefined_probe_port_gap(app: &App<'_>) -> Option<Gap> {
+    const PROBE_PORT_PATHS: [&str; 4] = [
+        "readinessProbe.httpGet.port",
+        "readinessProbe.tcpSocket.port",
+        "startupProbe.httpGet.port",
+        "startupProbe.tcpSocket.port",
+    ];
+    if !app.pods.is_empty() && app.pods.iter().all(|pod| pod.yaml.field("status").is_some()) || app.replicas.value == 0
+    {
+        return None;
+    }
+    let port = app.containers().find_map(|container| {
+        let is_defined = |port: &YamlRef<'_>| container.items_at("ports").any(|it| it.text_at("name") == port.text());
+        let is_name =
+            |port: &YamlRef<'_>| port.as_int().is_none() && port.text().is_some_and(|it| !it.contains(['$', '{']));
+        PROBE_PORT_PATHS.iter().filter_map(|path| container.get(path)).find(|port| is_name(port) && !is_defined(port))
+    })?;
+    let message = format!(
+        "a probe of {} uses the port name `{}`, which its container does not define, so the pods never become Ready; \
+         they are simulated as healthy",
+        app.object.display_name(),
+        port.text()?
+    );
+    let fix = "give one of the container's `ports` that name, or use the port number in the probe";
+    Some(Gap::for_object(UnsimulatedPart::Field("port"), &app.object, message, fix).with_location(port.location()))
+}
+
+/// Estimates the start-up time from the median live pod. `None` without a readiness or startup probe, because the pod
+/// is then Ready before it serves.
+fn estimate_start_up_from_pods(
+    pods: &[Object<'_>],
+    readiness: Option<Probe<'_>>,
+    startup: Option<Probe<'_>>,
+) -> Option<StartUpTimeBounds> {
+    let last = readiness.or(startup)?;
+    let allowed = last.initial_delay_seconds + startup.map_or(0, Probe::seconds_until_failure);
+    let mut samples: Vec<(u64, Location)> =
+        pods.iter().filter(|pod| !pod_lacks_readiness_and_startup_probes(pod)).filter_map(seconds_to_ready).collect();
+    samples.retain(|(time, _)| *time <= MAX_START_UP_SAMPLE_SECONDS + allowed);
+    samples.sort();
+    let (time, spot) = *samples.get(samples.len() / 2)?;
+    // The container began to serve within one period before the first of the successes that made it Ready.
+    // Timestamps have whole seconds, so a time of 0 means less than 1 s.
+    let most = time.saturating_sub(last.period_seconds * (last.success_threshold - 1)).max(1);
+    let least = most.saturating_sub(last.period_seconds);
+    // If the very first probe passed, the container may have served at any time before that probe.
+    Some(StartUpTimeBounds {
+        min_seconds: if least < last.initial_delay_seconds { 0 } else { least },
+        max_seconds: most,
+        location: spot,
+    })
+}
+
+/// Whether the pod comes from an earlier template that had no readiness or startup probe.
+fn pod_lacks_readiness_and_startup_probes(pod: &Object<'_>) -> bool {
+    let mut containers = pod.yaml.items_at("spec.containers").chain(pod.yaml.items_at("spec.initContainers"));
+    pod.yaml.get("metadata.uid").is_some()
+        && containers.all(|it| it.field("readinessProbe").or(it.field("startupProbe")).is_none())
+}
+
+/// Seconds from the start of a pod's containers until all containers were ready, and the location of that condition.
+fn seconds_to_ready(pod: &Object<'_>) -> Option<(u64, Location)> {
+    // Unlike `Ready`, `ContainersReady` does not wait for readiness gates.
+    let condition = |kind| pod.yaml.items_at("status.conditions").find(|it| it.text_at("type") == Some(kind));
+    let ready = condition("ContainersReady").or_else(|| condition("Ready"));
+    let ready = ready.filter(|it| it.text_at("status") == Some("True"))?.field("lastTransitionTime")?;
+    let containers = pod.yaml.items_at("status.containerStatuses");
+    let starts =
+        containers.clone().filter_map(|it| parse_timestamp_to_unix_seconds(it.get("state.running.startedAt")?));
+    let has_restarted = containers.filter_map(|it| it.u64_at("restartCount")).any(|count| count > 0);
+    let started = if has_restarted { starts.max() } else { starts.min() }?;
+    Some((parse_timestamp_to_unix_seconds(ready)?.checked_sub(started)?, ready.location()))
+}

@@ -1,0 +1,105 @@
+//! Imports how long a known product keeps serving once its pod is terminating, such as CoreDNS's `lameduck` period.
+
+use crate::base::Span;
+use crate::config::quantity::span;
+use crate::import::apps::App;
+use crate::import::objects::Object;
+use crate::import::objects::lookup::ObjectIndex;
+use crate::import::output::tables::{Origin, toml_string};
+use crate::import::profiles::Profiles;
+use crate::import::profiles::network::GracefulShutdownRule;
+use crate::import::syntax::tree::{Location, YamlRef};
+
+/// Adds the shutdown settings from the workload's product profile. Returns whether those settings describe its preStop
+/// hook.
+pub(crate) fn add_shutdown_keys_from_profile<'a>(
+    app: &mut App<'a>,
+    lookup: &ObjectIndex<'a>,
+    profiles: &Profiles,
+) -> bool {
+    let Some((profile, shutdown)) = profiles.find_network_setting(app, |rule| rule.shutdown.as_ref()) else {
+        return false;
+    };
+    let spot = app.containers().next().unwrap_or(app.pod_spec).location();
+    // An optional ConfigMap, such as AKS's coredns-custom, only extends the configuration.
+    let lacks_config = || {
+        let required = app.pod_spec.items_at("volumes").filter(|volume| !volume.is_true_at("configMap.optional"));
+        required
+            .filter_map(|volume| lookup.get("ConfigMap", app.object.namespace, volume.text_at("configMap.name")?))
+            .all(|config| nonempty_config_map_values(&config).next().is_none())
+    };
+    let (duration, origin) =
+        match (configured_shutdown_duration(app, shutdown, lookup), shutdown.duration_without_config_map) {
+            (Some((duration, spot)), _) => (duration, Origin::Taken(spot)),
+            (None, Some(assumed)) if lacks_config() => {
+                let reason = format!(
+                    "{}'s configuration is not in the input, and this is the usual value",
+                    profile.product_name
+                );
+                (assumed, Origin::assumed(reason))
+            }
+            (None, _) => (shutdown.default_duration, Origin::Taken(spot)),
+        };
+    if duration.is_zero() {
+        return false;
+    }
+    let path = app.containers().find_map(|container| container.text_at("readinessProbe.httpGet.path"));
+    let fails_readiness = path.is_some() && path == shutdown.failing_probe_path.as_deref();
+    let [key, readiness_key] = match shutdown.is_in_pre_stop {
+        true => ["pre_stop", "unready_at_stop"],
+        false => ["lameduck", "lameduck_fails_readiness"],
+    };
+    app.table.add_line(key, toml_string(&duration.to_string()), origin);
+    app.table.add_from_input(readiness_key, fails_readiness, spot);
+    if shutdown.drains_connections {
+        app.table.add_from_input("on_sigterm", toml_string("drain"), spot);
+    }
+    shutdown.is_in_pre_stop
+}
+
+/// The ConfigMaps in the input that the workload's pods mount.
+pub(crate) fn mounted_config_maps<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> impl Iterator<Item = Object<'a>> {
+    let names = app.pod_spec.items_at("volumes").filter_map(|volume| volume.text_at("configMap.name"));
+    names.filter_map(|name| lookup.get("ConfigMap", app.object.namespace, name))
+}
+
+/// The values of a ConfigMap, except those that were too long to keep.
+fn nonempty_config_map_values<'a>(config: &Object<'a>) -> impl Iterator<Item = YamlRef<'a>> + use<'a> {
+    let values = config.yaml.field("data").into_iter().flat_map(YamlRef::map_entries).map(|(_, value)| value);
+    values.filter(|value| value.text().is_some_and(|text| !text.is_empty()))
+}
+
+/// The shortest shutdown duration that the workload's configuration sets, and its location in the input.
+fn configured_shutdown_duration<'a>(
+    app: &App<'a>,
+    shutdown: &GracefulShutdownRule,
+    lookup: &ObjectIndex<'a>,
+) -> Option<(Span, Location)> {
+    let setting = shutdown.duration_setting_name.as_deref()?;
+    let mut texts: Vec<(&str, YamlRef<'a>)> = Vec::new();
+    for container in app.containers() {
+        let words = ["command", "args", "lifecycle.preStop.exec.command"].map(|path| container.items_at(path));
+        texts.extend(words.into_iter().flatten().map(|word| ("", word)));
+        texts.extend(container.items_at("env").filter_map(|it| Some((it.text_at("name")?, it.field("value")?))));
+    }
+    texts.extend(app.object.yaml.get("spec.template.metadata.annotations").into_iter().flat_map(YamlRef::map_entries));
+    texts.extend(
+        mounted_config_maps(app, lookup).flat_map(|config| nonempty_config_map_values(&config)).map(|text| ("", text)),
+    );
+    let duration = |(name, at): (&str, YamlRef<'a>)| {
+        Some((shortest_duration_of_setting(&format!("{name} {}", at.text()?), setting)?, at.location()))
+    };
+    texts.into_iter().filter_map(duration).min()
+}
+
+/// The shortest duration that follows `setting` in `text`, outside comments and ignoring case. A number means seconds.
+fn shortest_duration_of_setting(text: &str, setting: &str) -> Option<Span> {
+    let (text, setting) = (text.to_ascii_lowercase(), setting.to_ascii_lowercase());
+    let duration = |line: &str| {
+        let (_, rest) = line.split('#').next()?.split_once(&setting)?;
+        let value = rest.trim_start_matches([' ', '\t', '=', ':', '"', '\'']);
+        let value = value.split(|c: char| !c.is_ascii_alphanumeric() && c != '.').next()?;
+        span(value).or_else(|_| span(&format!("{value}s"))).ok()
+    };
+    text.lines().filter_map(duration).min()
+}

@@ -1,0 +1,200 @@
+//! Infers how a container reacts to its stop signal from its command, image and `lifecycle.stopSignal`.
+//!
+//! Source: rollproof's measurements of 14 servers on Kubernetes 1.34, in `docs/facts.md`.
+
+use super::hooks::{SHELLS, base_name};
+use crate::import::apps::network::clients;
+use crate::import::apps::{App, image_name};
+use crate::import::output::tables::toml_string;
+use crate::import::syntax::tree::YamlRef;
+
+/// A value of `on_sigterm`, ordered from the reaction that drops the most requests to the one that drops the fewest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum SigtermReaction {
+    Exit,
+    /// The manifest does not show how the process reacts to SIGTERM, so it is assumed to exit at once (`Exit`).
+    Unknown,
+    CloseIdle,
+    Drain,
+    Ignore,
+}
+
+/// A reaction to the stop signal, and the reason for assuming it.
+#[derive(Clone, Copy, Debug)]
+struct AssumedSigtermReaction(SigtermReaction, &'static str);
+
+const DEFAULT_SIGTERM_REACTION: AssumedSigtermReaction = AssumedSigtermReaction(
+    SigtermReaction::Unknown,
+    "manifests do not specify SIGTERM handling; see `rollproof guide facts`",
+);
+
+/// A server that shuts down gracefully on only one specific signal.
+struct GracefulShutdownServer {
+    /// The names of the server's program and of its official images.
+    names: &'static [&'static str],
+    signal: &'static str,
+}
+
+/// Known servers and their graceful stop signals. Source: the STOPSIGNAL of the official images' Dockerfiles, which is
+/// SIGTERM if they have none.
+const GRACEFUL_SHUTDOWN_SERVERS: [GracefulShutdownServer; 4] = [
+    GracefulShutdownServer { names: &["nginx", "nginx-unprivileged"], signal: "SIGQUIT" },
+    GracefulShutdownServer { names: &["httpd", "httpd-foreground"], signal: "SIGWINCH" },
+    GracefulShutdownServer { names: &["haproxy"], signal: "SIGUSR1" },
+    GracefulShutdownServer { names: &["caddy", "traefik"], signal: SIGTERM },
+];
+const SIGTERM: &str = "SIGTERM";
+/// Programs that stay PID 1 and forward signals to their child.
+const INIT_PROGRAMS: [&str; 5] = ["tini", "tini-static", "dumb-init", "catatonit", "docker-init"];
+/// Programs that replace themselves with the rest of their command.
+const EXEC_WRAPPERS: [&str; 4] = ["exec", "env", "nohup", "ddtrace-run"];
+
+/// The process of a container that receives the stop signal.
+#[derive(Clone, Copy, Debug)]
+struct ContainerProcess<'a> {
+    container: YamlRef<'a>,
+    /// The kernel does not deliver a signal to PID 1 unless it has a handler. Source: pid_namespaces(7).
+    is_pid_1: bool,
+}
+
+/// Sets `on_sigterm` to the SIGTERM reaction that drops the most requests, among the serving containers.
+pub(crate) fn add_sigterm_key(app: &mut App<'_>, serving_containers: &[YamlRef<'_>]) {
+    let is_pid_1 = !app.pod_spec.is_true_at("shareProcessNamespace") && !app.pod_spec.is_true_at("hostPID");
+    let of_container = |container: &YamlRef<'_>| {
+        // Without `command`, the image's entrypoint gets the arguments; official images execute them.
+        let words: Vec<&str> =
+            container.items_at("command").chain(container.items_at("args")).filter_map(YamlRef::text).collect();
+        ContainerProcess { container: *container, is_pid_1 }.infer_sigterm_reaction(&words)
+    };
+    let AssumedSigtermReaction(reaction, reason) = match app.table.has_key("router") {
+        true => AssumedSigtermReaction(
+            SigtermReaction::CloseIdle,
+            "ingress controllers finish their requests when they stop",
+        ),
+        false => {
+            serving_containers.iter().map(of_container).min_by_key(|guess| guess.0).unwrap_or(DEFAULT_SIGTERM_REACTION)
+        }
+    };
+    let (reaction, reason) = match reaction == SigtermReaction::Unknown && clients::has_grpc_clients(app) {
+        true => (SigtermReaction::Drain, "gRPC servers usually send GOAWAY and finish their calls on SIGTERM"),
+        false => (reaction, reason),
+    };
+    let name = match reaction {
+        SigtermReaction::Exit | SigtermReaction::Unknown => "exit",
+        SigtermReaction::CloseIdle => "close-idle",
+        SigtermReaction::Drain => "drain",
+        SigtermReaction::Ignore => "ignore",
+    };
+    app.table.add_assumed("on_sigterm", toml_string(name), reason);
+}
+
+impl ContainerProcess<'_> {
+    /// Infers how the process that runs `command` reacts to its stop signal.
+    fn infer_sigterm_reaction(mut self, mut command: &[&str]) -> AssumedSigtermReaction {
+        let stop_signal = self.container.text_at("lifecycle.stopSignal");
+        if stop_signal == Some("SIGKILL") {
+            return AssumedSigtermReaction(SigtermReaction::Exit, "`lifecycle.stopSignal` is SIGKILL");
+        }
+        while let [first, rest @ ..] = command {
+            let (is_init, is_option) =
+                (INIT_PROGRAMS.contains(&base_name(first)), first.starts_with('-') || first.contains('='));
+            if !is_init && !is_option && !EXEC_WRAPPERS.contains(&base_name(first)) {
+                break;
+            }
+            self.is_pid_1 &= !is_init;
+            command = rest;
+        }
+        let (program, arguments) = match command {
+            [python, "-m", module, rest @ ..] if base_name(python).starts_with("python") => (*module, rest),
+            [program, rest @ ..] => (base_name(program), rest),
+            [] => ("", command),
+        };
+        let is_sigterm = stop_signal.is_none_or(|signal| signal == SIGTERM);
+        match program {
+            shell if SHELLS.contains(&shell) => self.shell_sigterm_reaction(shell, arguments),
+            "node" | "nodejs" if self.is_pid_1 && is_sigterm => AssumedSigtermReaction(
+                SigtermReaction::Ignore,
+                "Node.js as PID 1 ignores SIGTERM unless the program handles it",
+            ),
+            "npm" | "npx" | "yarn" | "pnpm" => {
+                AssumedSigtermReaction(SigtermReaction::Exit, "a package manager exits without waiting for its script")
+            }
+            "gunicorn" if is_sigterm && uses_gthread_workers(arguments) => AssumedSigtermReaction(
+                SigtermReaction::Drain,
+                "gunicorn's threaded workers answer with `Connection: close` after SIGTERM",
+            ),
+            "gunicorn" | "uvicorn" if is_sigterm => {
+                AssumedSigtermReaction(SigtermReaction::CloseIdle, "this server finishes its requests on SIGTERM")
+            }
+            program => self.known_server_sigterm_reaction(program, stop_signal),
+        }
+    }
+
+    /// Infers the reaction of a server that shuts down gracefully on only one signal, such as nginx.
+    fn known_server_sigterm_reaction(self, program: &str, stop_signal: Option<&str>) -> AssumedSigtermReaction {
+        let find = |name: &str| GRACEFUL_SHUTDOWN_SERVERS.iter().find(|server| server.names.contains(&name));
+        let image = find(image_name(self.container));
+        let Some(server) = find(program).or(image) else { return DEFAULT_SIGTERM_REACTION };
+        match stop_signal.or(image.map(|image| image.signal)) {
+            signal if signal.unwrap_or(SIGTERM) == server.signal => AssumedSigtermReaction(
+                SigtermReaction::CloseIdle,
+                "this server finishes its requests on the container's stop signal",
+            ),
+            Some(_) => AssumedSigtermReaction(
+                SigtermReaction::Exit,
+                "this server does not finish its requests on the container's stop signal",
+            ),
+            None => AssumedSigtermReaction(
+                SigtermReaction::Exit,
+                "this server exits at once on SIGTERM, and the image's STOPSIGNAL is unknown",
+            ),
+        }
+    }
+
+    /// Infers how a shell, or the program that replaces it, reacts to the stop signal.
+    fn shell_sigterm_reaction(self, shell: &str, arguments: &[&str]) -> AssumedSigtermReaction {
+        let takes_script = |flag: &&str| flag.starts_with('-') && !flag.starts_with("--") && flag.contains('c');
+        let script = arguments.iter().skip_while(|word| !takes_script(word)).find(|word| !word.starts_with('-'));
+        // The semicolon in nginx's `daemon off;` is quoted, and does not end a command.
+        let Some(script) =
+            script.map(|it| it.replace("\\\n", " ").replace("&&", ";").replace(">&", ">").replace("off;", "off"))
+        else {
+            return DEFAULT_SIGTERM_REACTION;
+        };
+        let commands: Vec<Vec<&str>> = (script.lines().filter(|line| !line.trim_start().starts_with('#')))
+            .flat_map(|line| line.split(';'))
+            .map(|command| command.split_whitespace().map(|word| word.trim_matches(['"', '\''])).collect::<Vec<_>>())
+            .filter(|words| !words.is_empty())
+            .collect();
+        let Some(last) = commands.last() else { return DEFAULT_SIGTERM_REACTION };
+        // bash and BusyBox replace themselves with a script's last command, and dash, Debian's `sh`, does not.
+        let image = self.container.text_at("image").unwrap_or_default();
+        let is_dash = matches!(shell, "sh" | "dash") && !image.contains("alpine") && !image.contains("busybox");
+        let is_simple = !last.iter().any(|word| word.contains(['|', '&']) || matches!(*word, "wait" | "done"));
+        let mentions = |name: &str| commands.iter().flatten().any(|word| *word == name);
+        // A nested shell is not followed, which bounds the recursion.
+        let is_nested = last.iter().any(|word| SHELLS.contains(&base_name(word)));
+        if mentions("trap") || is_nested {
+            DEFAULT_SIGTERM_REACTION
+        } else if is_simple && (last[0] == "exec" || !is_dash) {
+            self.infer_sigterm_reaction(last)
+        } else if self.is_pid_1 && !mentions("exec") {
+            AssumedSigtermReaction(
+                SigtermReaction::Ignore,
+                "a shell without `exec` stays PID 1 and does not pass the stop signal on",
+            )
+        } else {
+            DEFAULT_SIGTERM_REACTION
+        }
+    }
+}
+
+/// Whether gunicorn's arguments select its `gthread` workers, which more than one thread also does.
+fn uses_gthread_workers(arguments: &[&str]) -> bool {
+    let words: Vec<&str> = arguments.iter().flat_map(|argument| argument.split('=')).collect();
+    let value = |flags: &[&str]| words.windows(2).find(|pair| flags.contains(&pair[0])).map(|pair| pair[1]);
+    match value(&["-k", "--worker-class"]) {
+        None | Some("sync") => value(&["--threads"]).and_then(|count| count.parse::<u32>().ok()) > Some(1),
+        Some(class) => class == "gthread",
+    }
+}

@@ -1,0 +1,175 @@
+//! How a workload's pods stop: the preStop hook of the serving container, the grace period and SIGTERM.
+
+use super::hook_events::PreStopHookEvents;
+use super::hooks::{PreStopEffect, analyze_pre_stop_hook};
+use super::{mesh, shutdown, sigterm};
+use crate::base::Version;
+use crate::import::apps::App;
+use crate::import::apps::network::services::Service;
+use crate::import::message::{Message, code};
+use crate::import::objects::lookup::ObjectIndex;
+use crate::import::output::tables::{Origin, toml_seconds};
+use crate::import::profiles::Profiles;
+use crate::import::syntax::tree::YamlRef;
+
+/// The first minor version that enables the `sleep` action by default. Source: KEP-3960.
+pub(crate) const SLEEP_ACTION_SINCE_K8S_MINOR: u16 = 30;
+/// The default terminationGracePeriodSeconds. Source: kubernetes/api `core/v1/types.go`.
+pub(crate) const DEFAULT_GRACE_SECONDS: u64 = 30;
+
+/// The inputs needed to decide whether a preStop hook works, and to report one that does not.
+pub(crate) struct TerminationContext<'c, 'a> {
+    pub(crate) object_index: &'c ObjectIndex<'a>,
+    pub(crate) profiles: &'c Profiles,
+    /// The Kubernetes version before the upgrade.
+    pub(crate) version: Version,
+    /// Formats a location as `FILE:LINE`.
+    pub(crate) format_location: &'c dyn Fn(YamlRef<'_>) -> String,
+}
+
+/// A container's preStop hook.
+#[derive(Clone, Copy)]
+struct PreStopHook<'a> {
+    effect: PreStopEffect,
+    /// The hook in the manifest, or the Event that shows it failing.
+    yaml: YamlRef<'a>,
+}
+
+/// Sets each workload's `pre_stop`, `grace` and `on_sigterm` keys, after simulated clients have been added. Returns a
+/// warning for each preStop hook that does not delay SIGTERM.
+pub(crate) fn add_termination_keys<'a>(
+    apps: &mut [App<'a>],
+    services: &[Service<'a>],
+    context: &TerminationContext<'_, 'a>,
+) -> Vec<Message> {
+    let events = PreStopHookEvents::new(context.object_index);
+    let mut ports: Vec<Vec<&str>> = vec![Vec::new(); apps.len()];
+    for service in services {
+        service.apps.iter().for_each(|index| ports[*index].extend(&service.client_ports));
+    }
+    let mut warnings = Vec::new();
+    for (app, ports) in apps.iter_mut().zip(ports) {
+        let servers = serving_containers(app, &ports);
+        let hooks = servers.iter().map(|container| (*container, effective_pre_stop(app, *container, &events, context)));
+        let delay = |(_, pre_stop): &(YamlRef<'_>, Option<PreStopHook<'_>>)| {
+            pre_stop.map_or(0, |it| it.effect.sigterm_delay_millis())
+        };
+        // Requests fail once the first server container stops. Without clients, only the slowest hook matters, because
+        // it delays the pod's deletion.
+        let decisive = if app.has_clients() { hooks.min_by_key(delay) } else { hooks.max_by_key(delay) };
+        let grace = app.pod_spec.u64_at("terminationGracePeriodSeconds");
+        let is_hook_known = shutdown::add_shutdown_keys_from_profile(app, context.object_index, context.profiles);
+        if let Some((_, Some(pre_stop))) = decisive.filter(|_| !is_hook_known) {
+            add_pre_stop_keys(app, pre_stop, grace);
+            warnings.extend(ineffective_hook_warning(app, pre_stop, context));
+        }
+        if let Some((count, at)) = grace.zip(app.pod_spec.field("terminationGracePeriodSeconds")) {
+            app.table.add_from_input("grace", toml_seconds(count), at.location());
+        }
+        if app.has_clients() && !app.table.has_key("on_sigterm") {
+            sigterm::add_sigterm_key(app, &servers);
+        }
+    }
+    warnings
+}
+
+/// Returns the containers that listen on one of the Services' target ports or, if none declares one, all regular
+/// containers. Native sidecars stop later, and a mesh proxy has its own `sidecar` key, so neither kind of container is
+/// returned.
+pub(crate) fn serving_containers<'a>(app: &App<'a>, ports: &[&str]) -> Vec<YamlRef<'a>> {
+    let mut containers: Vec<YamlRef<'a>> = app.pod_spec.items_at("containers").collect();
+    if !containers.iter().all(mesh::is_mesh_proxy) {
+        containers.retain(|container| !mesh::is_mesh_proxy(container));
+    }
+    let listens = |container: &YamlRef<'_>| {
+        let declared =
+            container.items_at("ports").flat_map(|port| [port.text_at("containerPort"), port.text_at("name")]);
+        declared.flatten().any(|port| ports.contains(&port))
+    };
+    if containers.iter().any(listens) {
+        containers.retain(listens);
+    }
+    containers
+}
+
+fn effective_pre_stop<'a>(
+    app: &App<'a>,
+    container: YamlRef<'a>,
+    events: &PreStopHookEvents<'a>,
+    context: &TerminationContext<'_, 'a>,
+) -> Option<PreStopHook<'a>> {
+    let at = container.get("lifecycle.preStop")?;
+    // The API server stores the `sleep` action only if its feature gate is enabled.
+    let supports_sleep =
+        context.version.at_least(1, SLEEP_ACTION_SINCE_K8S_MINOR) || app.object.yaml.get("metadata.uid").is_some();
+    let no_delay = |reason, at| PreStopHook { effect: PreStopEffect::NoDelay { reason }, yaml: at };
+    Some(match analyze_pre_stop_hook(at) {
+        PreStopEffect::Sleeps { is_sleep_action: true, .. } if !supports_sleep => {
+            no_delay("uses the `sleep` action, which needs Kubernetes 1.30 or later", at)
+        }
+        PreStopEffect::Sleeps { .. } | PreStopEffect::Estimated { .. }
+            if hook_needs_missing_shell_or_sleep(container, at) =>
+        {
+            no_delay("runs a shell or `sleep`, which a distroless image does not contain", at)
+        }
+        hook @ (PreStopEffect::Sleeps { is_sleep_action: true, .. } | PreStopEffect::NoDelay { .. }) => {
+            PreStopHook { effect: hook, yaml: at }
+        }
+        hook @ (PreStopEffect::Sleeps { is_sleep_action: false, .. } | PreStopEffect::Estimated { .. }) => events
+            .latest_pre_stop_failure_event(app, container, context.object_index)
+            .map_or(PreStopHook { effect: hook, yaml: at }, |event| {
+                no_delay("fails, according to a FailedPreStopHook event", event)
+            }),
+    })
+}
+
+/// Whether the hook runs a shell or `sleep` in a distroless image, which has neither except in its `debug` variant.
+fn hook_needs_missing_shell_or_sleep(container: YamlRef<'_>, hook: YamlRef<'_>) -> bool {
+    let image = container.text_at("image").unwrap_or_default();
+    let program = hook.items_at("exec.command").next().and_then(YamlRef::text).and_then(|path| path.rsplit('/').next());
+    image.contains("distroless") && !image.contains("debug") && matches!(program, Some("sh" | "bash" | "sleep"))
+}
+
+/// Sets `pre_stop` and `pre_stop_kind`. `grace_seconds` is the termination grace period in seconds.
+fn add_pre_stop_keys(
+    app: &mut App<'_>,
+    PreStopHook { effect: hook, yaml: at }: PreStopHook<'_>,
+    grace_seconds: Option<u64>,
+) {
+    if grace_seconds == Some(0) {
+        let reason = "terminationGracePeriodSeconds is 0, so the hook has no time to run";
+        return app.table.add_unsupported_field("lifecycle.preStop", reason, at.location());
+    }
+    let (millis, origin) = match hook {
+        PreStopEffect::Sleeps { .. } | PreStopEffect::NoDelay { .. } => {
+            (hook.sigterm_delay_millis(), Origin::Taken(at.location()))
+        }
+        // The preStop hook presumably fits into the grace period, so cap its estimated duration at half the grace
+        // period.
+        PreStopEffect::Estimated { millis, reason } => {
+            (grace_seconds.map_or(millis, |count| millis.min(count.saturating_mul(500))), Origin::assumed(reason))
+        }
+    };
+    let value = if millis.is_multiple_of(1000) { toml_seconds(millis / 1000) } else { format!("\"{millis}ms\"") };
+    app.table.add_line("pre_stop", value, origin);
+    if matches!(hook, PreStopEffect::Sleeps { is_sleep_action: true, .. }) {
+        app.table.add_from_input("pre_stop_kind", "\"sleep\"", at.location());
+    }
+}
+
+fn ineffective_hook_warning(
+    app: &App<'_>,
+    pre_stop: PreStopHook<'_>,
+    context: &TerminationContext<'_, '_>,
+) -> Option<Message> {
+    let PreStopEffect::NoDelay { reason } = pre_stop.effect else { return None };
+    let object = &app.object;
+    let text = format!(
+        "the preStop hook of {} {}/{} does not keep the pod serving: it {reason}",
+        object.kind_name, object.namespace, object.name
+    );
+    let help = "sleep first: use `sleep: {seconds: 10}` on Kubernetes 1.30 or later, or `exec: {command: [sleep, \
+        \"10\"]}` if the image contains `sleep`";
+    let is_harmful = app.has_clients() && !app.table.has_key("lameduck");
+    is_harmful.then(|| Message::warning(code::DOUBTFUL, (context.format_location)(pre_stop.yaml), text).with_help(help))
+}

@@ -1,0 +1,355 @@
+//! External load balancers: the preset that a Service or route asks for, and the settings that override the preset.
+//!
+//! A load balancer that the input does not identify gets the `generic` preset, which adds no failure of its own.
+
+use super::clouds::Cloud;
+use super::services::Service;
+use crate::import::apps::App;
+use crate::import::objects::Object;
+use crate::import::objects::lookup::ObjectIndex;
+use crate::import::output::tables::{Origin, ScenarioTable, Sourced, toml_seconds, toml_string};
+use crate::import::syntax::tree::{Location, YamlRef};
+
+pub(crate) const AWS_LB_ANNOTATION_PREFIX: &str = "service.beta.kubernetes.io/aws-load-balancer-";
+pub(crate) const AZURE_LB_ANNOTATION_PREFIX: &str = "service.beta.kubernetes.io/azure-load-balancer-";
+pub(crate) const ALB_ANNOTATION_PREFIX: &str = "alb.ingress.kubernetes.io/";
+/// Prefixes of the Service annotations that only one cloud understands.
+const CLOUD_ANNOTATION_PREFIXES: [(&str, Cloud); 5] = [
+    (AWS_LB_ANNOTATION_PREFIX, Cloud::Aws),
+    (AZURE_LB_ANNOTATION_PREFIX, Cloud::Azure),
+    ("networking.gke.io/load-balancer-type", Cloud::Google),
+    ("cloud.google.com/load-balancer-type", Cloud::Google),
+    ("cloud.google.com/l4-rbs", Cloud::Google),
+];
+/// Namespace labels that make the AWS Load Balancer Controller and EKS Auto Mode inject readiness gates. Source of the
+/// first label: aws-load-balancer-controller `docs/deploy/pod_readiness_gate.md`.
+pub(crate) const READINESS_GATE_LABELS: [&str; 2] =
+    ["elbv2.k8s.aws/pod-readiness-gate-inject", "eks.amazonaws.com/pod-readiness-gate-inject"];
+/// The draining timeout of a Classic ELB that enables draining without setting one, in seconds; AWS's default.
+const ELB_DRAINING_SECONDS: u64 = 300;
+
+/// The health check keys of a scenario's `load_balancer` table. Each cloud's array of health check settings uses the
+/// same order.
+pub(crate) const HEALTH_CHECK_SETTING_KEYS: [&str; 4] =
+    ["interval", "timeout", "unhealthy_threshold", "healthy_threshold"];
+/// The health check annotations of an AWS Service. Source: cloud-provider-aws `pkg/providers/v1/aws.go`.
+pub(crate) const AWS_HEALTH_CHECK_ANNOTATIONS: [&str; 4] =
+    ["healthcheck-interval", "healthcheck-timeout", "healthcheck-unhealthy-threshold", "healthcheck-healthy-threshold"];
+/// The health check annotations of an ALB Ingress. Source: aws-load-balancer-controller
+/// `docs/guide/ingress/annotations.md`.
+pub(crate) const ALB_HEALTH_CHECK_ANNOTATIONS: [&str; 4] = [
+    "healthcheck-interval-seconds",
+    "healthcheck-timeout-seconds",
+    "unhealthy-threshold-count",
+    "healthy-threshold-count",
+];
+/// Fields of a BackendConfig's `healthCheck`.
+pub(crate) const GKE_HEALTH_CHECK_FIELDS: [&str; 4] =
+    ["checkIntervalSec", "timeoutSec", "unhealthyThreshold", "healthyThreshold"];
+
+/// The target type of a load balancer, ordered by how likely it is to send requests to a terminating pod.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum TargetType {
+    Unknown,
+    Nodes,
+    Pods,
+}
+
+/// A load balancer in front of a workload.
+#[derive(Clone, Debug)]
+pub(crate) struct LoadBalancer {
+    preset: &'static str,
+    targets: TargetType,
+    /// The location of the Service or route that creates the load balancer.
+    location: Location,
+    /// The TOML lines that the load balancer adds to the workload's scenario table.
+    table: ScenarioTable,
+}
+
+impl LoadBalancer {
+    fn new(preset: &'static str, targets: TargetType, origin: Origin, location: Location) -> LoadBalancer {
+        let mut table = ScenarioTable::default();
+        let service = if targets == TargetType::Unknown { origin.clone() } else { Origin::Taken(location) };
+        table.add_line("service", toml_string("LoadBalancer"), service);
+        table.add_line("load_balancer.preset", toml_string(preset), origin);
+        LoadBalancer { preset, targets, location, table }
+    }
+
+    /// Creates a load balancer of unknown type, which is assumed to exist for `reason`.
+    pub(crate) fn assumed_of_unknown_type(reason: &str, source_location: Location) -> LoadBalancer {
+        LoadBalancer::new("generic", TargetType::Unknown, Origin::assumed(reason), source_location)
+    }
+
+    /// The load balancer of a Service of type LoadBalancer or NodePort.
+    pub(crate) fn for_service(service: &Service<'_>, cloud: Option<&Sourced<Cloud>>) -> LoadBalancer {
+        let object = &service.object;
+        let spot = object.yaml.get("spec.type").unwrap_or(object.yaml).location();
+        let is_local = local_traffic_policy(service).is_some();
+        let mut balancer = match cloud_of_service(object, cloud) {
+            _ if service.service_type() == "NodePort" => LoadBalancer::assumed_of_unknown_type(
+                "external clients reach this NodePort Service through a load balancer",
+                spot,
+            ),
+            None => LoadBalancer::assumed_of_unknown_type(
+                "the input does not show which load balancer implements this Service",
+                spot,
+            ),
+            Some(cloud @ Sourced { value: Cloud::Aws | Cloud::AwsAutoMode, .. }) => {
+                LoadBalancer::aws_for_service(service, cloud, spot)
+            }
+            Some(Sourced { value: Cloud::Google, origin }) => {
+                LoadBalancer::new(if is_local { "google-local" } else { "google" }, TargetType::Nodes, origin, spot)
+            }
+            Some(Sourced { value: Cloud::Azure, origin }) => {
+                let mut balancer = LoadBalancer::new("azure", TargetType::Nodes, origin, spot);
+                let probes = prefixed_annotation(object, AZURE_LB_ANNOTATION_PREFIX, "health-probe-num-of-probe");
+                balancer.set_health_check_settings([
+                    prefixed_annotation(object, AZURE_LB_ANNOTATION_PREFIX, "health-probe-interval"),
+                    None,
+                    probes,
+                    probes,
+                ]);
+                balancer
+            }
+        };
+        balancer.apply_traffic_policy(service);
+        balancer
+    }
+
+    /// The Classic ELB or NLB of a Service. Sources: cloud-provider-aws `pkg/providers/v1/aws.go`;
+    /// aws-load-balancer-controller `pkg/service`.
+    fn aws_for_service(service: &Service<'_>, cloud: Sourced<Cloud>, source_location: Location) -> LoadBalancer {
+        let find = |name: &str| prefixed_annotation(&service.object, AWS_LB_ANNOTATION_PREFIX, name);
+        let (class, kind) = (service.object.yaml.get("spec.loadBalancerClass"), find("type"));
+        let kind_text = kind.and_then(YamlRef::text);
+        let auto_mode = cloud.value == Cloud::AwsAutoMode;
+        let by_controller = auto_mode || class.is_some() || matches!(kind_text, Some("external" | "nlb-ip"));
+        let to_pods = kind_text == Some("nlb-ip")
+            || by_controller && find("nlb-target-type").map_or(auto_mode, |it| it.text() == Some("ip"));
+        let (preset, targets) = match by_controller || kind_text == Some("nlb") {
+            true if to_pods => ("nlb-ip", TargetType::Pods),
+            true if local_traffic_policy(service).is_some() => ("nlb-local", TargetType::Nodes),
+            true => ("nlb", TargetType::Nodes),
+            false => ("elb-classic", TargetType::Nodes),
+        };
+        let origin = class.or(kind).map_or(cloud.origin, |at| Origin::Taken(at.location()));
+        let mut balancer = LoadBalancer::new(preset, targets, origin, source_location);
+        // The presets with node targets use the cloud provider's health check defaults, which differ from those of the
+        // AWS Load Balancer Controller.
+        match preset {
+            "nlb" if by_controller => balancer.set_setting_from_manifest("interval", toml_seconds(10), source_location),
+            "nlb-local" if by_controller => {
+                balancer.set_setting_from_manifest("timeout", toml_seconds(6), source_location)
+            }
+            _ => {}
+        }
+        balancer.set_health_check_settings(AWS_HEALTH_CHECK_ANNOTATIONS.map(find));
+        if preset != "elb-classic" {
+            balancer.apply_target_group_attributes(find("target-group-attributes"));
+        } else if let Some(enabled) = find("connection-draining-enabled").filter(|at| at.as_bool() == Some(true)) {
+            balancer.set_setting_from_manifest("draining", toml_seconds(ELB_DRAINING_SECONDS), enabled.location());
+            balancer.set_setting_from_manifest("on_down", toml_string("keep"), enabled.location());
+            balancer.set_draining_timeout(find("connection-draining-timeout"));
+        }
+        balancer
+    }
+
+    /// Creates the load balancer of a Service whose address one node announces on layer 2. `keys` holds the
+    /// announcement settings.
+    pub(crate) fn for_l2_announced_service(service: &Service<'_>, mut keys: ScenarioTable) -> LoadBalancer {
+        let spot = service.object.yaml.get("spec.type").unwrap_or(service.object.yaml).location();
+        keys.add_from_input("service", toml_string("LoadBalancer"), spot);
+        let mut balancer =
+            LoadBalancer { preset: "l2_announcement", targets: TargetType::Nodes, location: spot, table: keys };
+        balancer.apply_traffic_policy(service);
+        balancer
+    }
+
+    /// Makes every node a usable target, whatever the Service's policy, because every node runs a proxy.
+    pub(crate) fn with_proxy_on_every_node(mut self) -> LoadBalancer {
+        self.table.lines.retain(|row| row.key != "load_balancer.external_traffic_policy");
+        self
+    }
+
+    /// The NLB of a Gateway. A ClusterIP Service has no node port, so it can only work with pod targets.
+    pub(crate) fn gateway_nlb(route: &Object<'_>, backend: &Service<'_>) -> LoadBalancer {
+        let (spot, to_pods) = (route.yaml.location(), backend.service_type() == "ClusterIP");
+        let (preset, targets) = if to_pods { ("nlb-ip", TargetType::Pods) } else { ("nlb", TargetType::Nodes) };
+        let mut balancer = LoadBalancer::new(preset, targets, Origin::Taken(spot), spot);
+        balancer.apply_traffic_policy(backend);
+        balancer
+    }
+
+    /// The ALB of an Ingress. An annotation on the backend Service overrides the same one on the Ingress.
+    pub(crate) fn alb_for_ingress(ingress: &Object<'_>, backend: &Service<'_>, auto_mode: bool) -> LoadBalancer {
+        let find = |name: &str| {
+            prefixed_annotation(&backend.object, ALB_ANNOTATION_PREFIX, name)
+                .or_else(|| prefixed_annotation(ingress, ALB_ANNOTATION_PREFIX, name))
+        };
+        let target_type = find("target-type");
+        // A ClusterIP Service has no node port, so it can only work if the controller defaults to pod targets.
+        let to_pods =
+            target_type.map_or(auto_mode || backend.service_type() == "ClusterIP", |at| at.text() == Some("ip"));
+        let (preset, targets) = if to_pods { ("alb-ip", TargetType::Pods) } else { ("alb", TargetType::Nodes) };
+        let origin = Origin::Taken(target_type.unwrap_or(ingress.yaml).location());
+        let mut balancer = LoadBalancer::new(preset, targets, origin, ingress.yaml.location());
+        balancer.set_health_check_settings(ALB_HEALTH_CHECK_ANNOTATIONS.map(find));
+        balancer.apply_target_group_attributes(find("target-group-attributes"));
+        balancer.apply_traffic_policy(backend);
+        balancer
+    }
+
+    /// The Application Load Balancer of a GKE Ingress or Gateway.
+    pub(crate) fn gke_application_load_balancer(
+        route: &Object<'_>,
+        backend: &Service<'_>,
+        lookup: &ObjectIndex<'_>,
+    ) -> LoadBalancer {
+        let (spot, service) = (route.yaml.location(), &backend.object);
+        let mut balancer = LoadBalancer::new("google-http", TargetType::Pods, Origin::Taken(spot), spot);
+        let config = if route.kind_name == "Ingress" {
+            find_gke_backend_config(service, lookup).and_then(|config| config.yaml.field("spec"))
+        } else {
+            let mut policies =
+                lookup.all_of_kind("GCPBackendPolicy").filter(|policy| policy.namespace == service.namespace);
+            let policy = policies.find(|policy| policy.yaml.text_at("spec.targetRef.name") == Some(service.name));
+            policy.and_then(|policy| policy.yaml.get("spec.default"))
+        };
+        balancer
+            .set_health_check_settings(GKE_HEALTH_CHECK_FIELDS.map(|field| config?.field("healthCheck")?.field(field)));
+        balancer.set_draining_timeout(config.and_then(|config| config.get("connectionDraining.drainingTimeoutSec")));
+        balancer
+    }
+
+    fn set_setting_from_manifest(&mut self, key: &str, value: String, location: Location) {
+        let key = format!("load_balancer.{key}");
+        self.table.lines.retain(|row| row.key != key);
+        self.table.add_from_input(&key, value, location);
+    }
+
+    /// Sets the load balancer setting `key` to an integer within the range that a scenario allows, or reports the value
+    /// as invalid.
+    fn set_integer_setting(&mut self, key: &str, text: Option<&str>, location: Location) {
+        let number = text.and_then(|text| text.trim().parse::<u32>().ok()).map(u64::from);
+        let value = match key {
+            "draining" => number.map(toml_seconds),
+            "interval" | "timeout" => number.filter(|count| *count > 0).map(toml_seconds),
+            _ => number.filter(|count| (1..=100).contains(count)).map(|count| count.to_string()),
+        };
+        match value {
+            Some(value) => self.set_setting_from_manifest(key, value, location),
+            None => self.table.add_unsupported_field(
+                key,
+                "the value is not valid, so the load balancer's default applies",
+                location,
+            ),
+        }
+    }
+
+    /// Sets the health check settings. `values` are in the order of [`HEALTH_CHECK_SETTING_KEYS`].
+    fn set_health_check_settings(&mut self, values: [Option<YamlRef<'_>>; 4]) {
+        for (key, at) in HEALTH_CHECK_SETTING_KEYS.into_iter().zip(values).filter_map(|(key, at)| Some((key, at?))) {
+            self.set_integer_setting(key, at.text(), at.location());
+        }
+    }
+
+    fn set_draining_timeout(&mut self, timeout: Option<YamlRef<'_>>) {
+        if let Some(at) = timeout {
+            self.set_integer_setting("draining", at.text(), at.location());
+        }
+    }
+
+    /// Applies the `target-group-attributes` annotation. Source: aws-load-balancer-controller
+    /// `docs/guide/service/annotations.md`.
+    fn apply_target_group_attributes(&mut self, attributes: Option<YamlRef<'_>>) {
+        let Some((text, spot)) = attributes.and_then(|at| Some((at.text()?, at.location()))) else { return };
+        for (name, value) in text.split(',').filter_map(|attribute| attribute.split_once('=')) {
+            match (name.trim(), value.trim()) {
+                ("deregistration_delay.timeout_seconds", value) => {
+                    self.set_integer_setting("draining", Some(value), spot)
+                }
+                ("deregistration_delay.connection_termination.enabled", "true") => {
+                    self.set_setting_from_manifest("on_deregistered", toml_string("cut"), spot);
+                }
+                ("target_health_state.unhealthy.connection_termination.enabled", "false") => {
+                    self.set_setting_from_manifest("on_down", toml_string("keep"), spot);
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn apply_traffic_policy(&mut self, service: &Service<'_>) {
+        if let Some(at) = local_traffic_policy(service).filter(|_| self.targets != TargetType::Pods) {
+            self.set_setting_from_manifest("external_traffic_policy", toml_string("Local"), at.location());
+        }
+    }
+}
+
+/// Writes a workload's load balancer to the scenario. A scenario allows only one, so this picks the one most likely to
+/// drop requests.
+pub(crate) fn add_load_balancer_keys(app: &mut App<'_>, balancers: &[LoadBalancer], lookup: &ObjectIndex<'_>) {
+    let demands =
+        |it: &&LoadBalancer| std::cmp::Reverse((it.targets, it.table.has_key("load_balancer.external_traffic_policy")));
+    let Some(mut chosen) = balancers.iter().min_by_key(demands).cloned() else { return };
+    if let Some(at) = aws_readiness_gate_source(app, lookup).filter(|_| matches!(chosen.preset, "nlb-ip" | "alb-ip")) {
+        chosen.set_setting_from_manifest("readiness_gate", true.to_string(), at.location());
+    }
+    if let Some(other) = balancers.iter().find(|it| it.targets != TargetType::Unknown && it.preset != chosen.preset) {
+        let reason =
+            format!("only the workload's `{}` load balancer is simulated, not its `{}`", chosen.preset, other.preset);
+        app.table.add_unsupported_field("second load balancer", reason, other.location);
+    }
+    app.table.lines.append(&mut chosen.table.lines);
+    app.table.unsupported_fields.append(&mut chosen.table.unsupported_fields);
+}
+
+/// The cloud that implements a Service. A chart may set annotations for several clouds, so the cluster's cloud wins.
+fn cloud_of_service(service: &Object<'_>, cluster: Option<&Sourced<Cloud>>) -> Option<Sourced<Cloud>> {
+    if let Some(class) = service.yaml.get("spec.loadBalancerClass") {
+        let cloud = match class.text()? {
+            "service.k8s.aws/nlb" => Cloud::Aws,
+            "eks.amazonaws.com/nlb" => Cloud::AwsAutoMode,
+            name if name.starts_with("networking.gke.io/") => Cloud::Google,
+            _ => return None,
+        };
+        return Some(Sourced::from_input(cloud, class.location()));
+    }
+    let annotated = || {
+        service.yaml.get("metadata.annotations")?.map_entries().find_map(|(key, at)| {
+            let (_, cloud) = CLOUD_ANNOTATION_PREFIXES.iter().find(|(prefix, _)| key.starts_with(prefix))?;
+            Some(Sourced::from_input(*cloud, at.location()))
+        })
+    };
+    match cluster {
+        Some(Sourced { origin: Origin::Taken(_), .. }) => cluster.cloned(),
+        Some(_) | None => annotated().or_else(|| cluster.cloned()),
+    }
+}
+
+fn prefixed_annotation<'a>(object: &Object<'a>, prefix: &str, name: &str) -> Option<YamlRef<'a>> {
+    object.yaml.get("metadata.annotations")?.field(&format!("{prefix}{name}"))
+}
+
+fn local_traffic_policy<'a>(service: &Service<'a>) -> Option<YamlRef<'a>> {
+    service.object.yaml.get("spec.externalTrafficPolicy").filter(|at| at.text() == Some("Local"))
+}
+
+/// The BackendConfig that a Service names for all its ports, or else for the first.
+pub(crate) fn find_gke_backend_config<'a>(service: &Object<'_>, lookup: &ObjectIndex<'a>) -> Option<Object<'a>> {
+    let names = ["cloud.google.com/backend-config", "beta.cloud.google.com/backend-config"];
+    let value: serde_json::Value = serde_json::from_str(names.iter().find_map(|it| service.annotation(it))?).ok()?;
+    let name = value.get("default").or_else(|| value.get("ports")?.as_object()?.values().next())?;
+    lookup.get("BackendConfig", service.namespace, name.as_str()?)
+}
+
+/// The namespace label or pod field that gives the workload's pods an AWS readiness gate.
+fn aws_readiness_gate_source<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Option<YamlRef<'a>> {
+    let labels =
+        lookup.get_cluster_scoped("Namespace", app.object.namespace).and_then(|it| it.yaml.get("metadata.labels"));
+    let label =
+        READINESS_GATE_LABELS.iter().find_map(|name| labels?.field(name).filter(|at| at.text() == Some("enabled")));
+    let specs = app.pods.iter().filter_map(|pod| pod.yaml.field("spec")).chain([app.pod_spec]);
+    let is_aws = |gate: &YamlRef<'_>| gate.text_at("conditionType").is_some_and(|it| it.starts_with("target-health."));
+    label.or_else(|| specs.flat_map(|spec| spec.items_at("readinessGates")).find(is_aws))
+}

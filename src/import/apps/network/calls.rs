@@ -1,0 +1,129 @@
+//! Calls between workloads, found where a container is configured with the address of a Service. The configured values
+//! are never written to any output.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::client_exemptions;
+use super::services::Service;
+use crate::base::CollectBTreeMap;
+use crate::import::apps::App;
+use crate::import::apps::scheduling::live;
+use crate::import::objects::lookup::ObjectIndex;
+use crate::import::syntax::tree::YamlRef;
+
+/// How a workload reaches the pods of another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum CalleeAddressing {
+    Service,
+    /// A gRPC client keeps the pod addresses that DNS returns for a headless Service.
+    CachedAddresses,
+}
+
+/// Returns the path of the calls between each pair of workload indices `(caller, callee)`.
+pub(crate) fn find_caller_callee_pairs(
+    apps: &[App<'_>],
+    services: &[Service<'_>],
+    lookup: &ObjectIndex<'_>,
+) -> BTreeMap<(usize, usize), CalleeAddressing> {
+    let mut found = BTreeMap::new();
+    let by_name: BTreeMap<_, _> = services.iter().map(|it| ((it.object.namespace, it.object.name), it)).collect_map();
+    for (caller, app) in apps.iter().enumerate().filter(|(_, app)| live::has_ready_pod(app)) {
+        for (name, text) in env_and_args(app, lookup) {
+            let mentioned = service_names_in_text(text, app.object.namespace).filter_map(|host| by_name.get(&host));
+            for service in mentioned.filter(|service| refers_to_service(name, text, app.object.namespace, service)) {
+                let is_called = |called: &&usize| {
+                    **called != caller
+                        && !client_exemptions::reason_for_no_clients(&apps[**called], service)
+                            .is_some_and(|it| it.also_excludes_in_cluster_callers())
+                };
+                for called in service.apps.iter().filter(is_called) {
+                    let path = found.entry((caller, *called)).or_insert(CalleeAddressing::Service);
+                    *path = callee_addressing(text, service).max(*path);
+                }
+            }
+        }
+    }
+    found
+}
+
+/// The namespace and name of each Service that a text may refer to: every word, in `namespace` or in the namespace that
+/// the next word names.
+fn service_names_in_text<'t>(text: &'t str, namespace: &'t str) -> impl Iterator<Item = (&'t str, &'t str)> {
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '-');
+    let qualified = words.clone().skip(1).zip(words.clone());
+    let hosts: BTreeSet<_> = words.map(|name| (namespace, name)).chain(qualified).collect();
+    hosts.into_iter()
+}
+
+/// The name and value of each environment variable of a workload, and its arguments with an empty name.
+fn env_and_args<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Vec<(&'a str, &'a str)> {
+    let mut all = Vec::new();
+    let config = |name: Option<&str>| lookup.get("ConfigMap", app.object.namespace, name?)?.yaml.field("data");
+    for container in app.containers() {
+        for variable in container.items_at("env") {
+            let name = variable.text_at("name").unwrap_or_default();
+            let reference = variable.get("valueFrom.configMapKeyRef");
+            let referred = reference.and_then(|at| config(at.text_at("name"))?.field(at.text_at("key")?));
+            let value = variable.field("value").or(referred).and_then(YamlRef::text);
+            all.extend(value.map(|value| (name, value)));
+        }
+        for source in container.items_at("envFrom") {
+            let data = config(source.text_at("configMapRef.name"));
+            let pairs = data.into_iter().flat_map(YamlRef::map_entries);
+            all.extend(pairs.filter_map(|(name, value)| Some((name, value.text()?))));
+        }
+        let words = container.items_at("args").chain(container.items_at("command"));
+        all.extend(words.filter_map(|word| Some(("", word.text()?))));
+    }
+    all
+}
+
+/// Whether `text` uses the Service's name as a host: with one of its ports, in a URL, with its namespace, or as the
+/// whole value of a variable with a name such as `DB_HOST`. A bare `redis` elsewhere may only be a cache type.
+fn refers_to_service(env_var_name: &str, text: &str, namespace: &str, service: &Service<'_>) -> bool {
+    let (name, own) = (service.object.name, service.object.namespace);
+    let part = |c: char| c.is_ascii_alphanumeric() || c == '-';
+    text.match_indices(name).any(|(at, _)| {
+        let (before, after) = (&text[..at], &text[at + name.len()..]);
+        if before.ends_with(|c: char| part(c) || c == '.' || c == '_')
+            || after.starts_with(|c: char| part(c) || c == '_')
+        {
+            return false;
+        }
+        let (after, qualified) = match after.strip_prefix('.').and_then(|rest| rest.strip_prefix(own)) {
+            Some(rest) => (rest.trim_start_matches(".svc").trim_start_matches(".cluster.local"), true),
+            None if namespace == own => (after, false),
+            None => return false,
+        };
+        let port =
+            after.strip_prefix(':').map(|rest| &rest[..rest.find(|c: char| !c.is_ascii_digit()).unwrap_or(rest.len())]);
+        let is_address = || {
+            const ADDRESS_ENV_VAR_KEYWORDS: [&str; 8] =
+                ["HOST", "ADDR", "URL", "URI", "SERVICE", "SERVER", "ENDPOINT", "HOSTNAME"];
+            let env_var_name = env_var_name.to_ascii_uppercase();
+            before.is_empty()
+                && after.is_empty()
+                && ADDRESS_ENV_VAR_KEYWORDS.iter().any(|word| env_var_name.contains(word))
+        };
+        qualified
+            || before.ends_with("://")
+            || before.ends_with('@')
+            || port.is_some_and(|port| service.has_port(port))
+            || is_address()
+    })
+}
+
+/// Infers how a caller configured with the address `text` reaches the pods: through the Service, or by caching pod IPs.
+fn callee_addressing(text: &str, service: &Service<'_>) -> CalleeAddressing {
+    let is_grpc = |port: YamlRef<'_>| {
+        let is_named =
+            ["appProtocol", "name"].iter().filter_map(|key| port.text_at(key)).any(|it| it.starts_with("grpc"));
+        let is_only_port = !text.contains(':') && service.object.yaml.items_at("spec.ports").count() == 1;
+        is_named && (is_only_port || port.text_at("port").is_some_and(|number| text.contains(&format!(":{number}"))))
+    };
+    // With these prefixes, Thanos, Loki and Mimir watch the addresses themselves instead of leaving that to gRPC.
+    let has_own_discovery = text.contains("dns+") || text.contains("dnssrv");
+    let uses_grpc = text.contains(&format!("dns:///{}", service.object.name))
+        || !has_own_discovery && service.object.yaml.items_at("spec.ports").any(is_grpc);
+    if service.is_headless() && uses_grpc { CalleeAddressing::CachedAddresses } else { CalleeAddressing::Service }
+}

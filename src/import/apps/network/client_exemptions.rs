@@ -1,0 +1,111 @@
+//! Which workloads get simulated clients.
+//!
+//! Every workload behind a Service gets clients, unless its role shows that no request to it can be lost. An exempt
+//! workload must still be available after the upgrade, and webhooks are called by the simulated API server.
+
+use super::services::{PortPurpose, Service};
+use crate::import::apps::scheduling::live;
+use crate::import::apps::{App, WorkloadKind, image_name, pdbs};
+use crate::import::syntax::tree::YamlRef;
+
+/// Images of control planes whose proxies and agents keep working on their last configuration.
+const PROXY_CONTROL_PLANE_IMAGES: [&str; 6] =
+    ["istio/pilot", "istio-release/pilot", "envoyproxy/gateway", "/contour", "calico/typha", "linkerd/controller"];
+/// Labels with which distributions mark the add-ons that they manage.
+const ADD_ON_LABELS: [&str; 4] = [
+    "addonmanager.kubernetes.io/mode",
+    "kubernetes.io/cluster-service",
+    "eks.amazonaws.com/component",
+    "kubernetes.azure.com/managedby",
+];
+
+/// Why a Service gives a workload no simulated clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum NoClientsReason {
+    NotRunning,
+    Webhook,
+    AggregatedApi,
+    Monitoring,
+    ControlPlane,
+    NodeAgent,
+    AddOn,
+    ReplicatedStore,
+}
+
+impl NoClientsReason {
+    pub(crate) const fn explanation(self) -> &'static str {
+        match self {
+            NoClientsReason::NotRunning => "the workload has no Ready pod before the upgrade",
+            NoClientsReason::Webhook => "only the API server calls this webhook",
+            NoClientsReason::AggregatedApi => "only the API server calls this aggregated API",
+            NoClientsReason::Monitoring => "its Service has only metrics and health ports",
+            NoClientsReason::ControlPlane => "the proxies and agents that it configures keep working without it",
+            NoClientsReason::NodeAgent => "this DaemonSet serves only its own node",
+            NoClientsReason::AddOn => "this cluster add-on does not serve application requests",
+            NoClientsReason::ReplicatedStore => {
+                "clients of a headless StatefulSet fail over, and its PodDisruptionBudget keeps a pod Ready"
+            }
+        }
+    }
+
+    /// Whether this reason for simulating no clients also excludes calls from workloads that are configured with the
+    /// Service's address.
+    pub(crate) const fn also_excludes_in_cluster_callers(self) -> bool {
+        !matches!(self, NoClientsReason::AddOn | NoClientsReason::ReplicatedStore)
+    }
+}
+
+/// Returns the reason, if any, not to simulate requests to the workload `app` through `service`.
+pub(crate) fn reason_for_no_clients(app: &App<'_>, service: &Service<'_>) -> Option<NoClientsReason> {
+    let by_purpose = match service.purpose {
+        PortPurpose::Clients => None,
+        PortPurpose::Webhook => Some(NoClientsReason::Webhook),
+        PortPurpose::AggregatedApi => Some(NoClientsReason::AggregatedApi),
+        PortPurpose::Monitoring => Some(NoClientsReason::Monitoring),
+    };
+    if !live::has_ready_pod(app) {
+        Some(NoClientsReason::NotRunning)
+    } else if by_purpose.is_some() {
+        by_purpose
+    } else if is_proxy_control_plane(app) {
+        Some(NoClientsReason::ControlPlane)
+    } else if service.service_type() == "LoadBalancer" {
+        None
+    } else if is_node_agent(app, service) {
+        Some(NoClientsReason::NodeAgent)
+    } else if is_add_on(app) {
+        Some(NoClientsReason::AddOn)
+    } else {
+        let is_store = app.workload_kind == WorkloadKind::StatefulSet && service.is_headless();
+        (is_store && pdbs::pdb_keeps_a_pod_ready(app)).then_some(NoClientsReason::ReplicatedStore)
+    }
+}
+
+/// Whether the workload only configures proxies or agents, so that no request passes through it.
+pub(crate) fn is_proxy_control_plane(app: &App<'_>) -> bool {
+    let is_known = |container: YamlRef<'_>| {
+        let image = container.text_at("image").unwrap_or_default();
+        PROXY_CONTROL_PLANE_IMAGES.iter().any(|name| image.contains(&format!("{name}:")) || image.ends_with(name))
+    };
+    // The pods of Contour's and Envoy Gateway's proxies have a helper container with the control plane's image.
+    app.containers().any(is_known) && !app.containers().any(|container| image_name(container) == "envoy")
+}
+
+/// Whether the workload is a DaemonSet that serves only its own node. A drain evicts its clients before it stops.
+fn is_node_agent(app: &App<'_>, service: &Service<'_>) -> bool {
+    let is_local = service.object.yaml.text_at("spec.internalTrafficPolicy") == Some("Local");
+    let uses_host = app.pod_spec.is_true_at("hostNetwork")
+        || app.pod_spec.is_true_at("hostPID")
+        || app.pod_spec.items_at("volumes").any(|volume| volume.field("hostPath").is_some());
+    app.workload_kind == WorkloadKind::DaemonSet
+        && (is_local || service.service_type() == "ClusterIP" && (uses_host || service.is_headless()))
+}
+
+/// Whether the workload is a managed or critical add-on in `kube-system`. CoreDNS is excluded, because every
+/// application depends on it.
+pub(crate) fn is_add_on(app: &App<'_>) -> bool {
+    let is_managed = app.object.labels().iter().chain(&app.labels).any(|(key, _)| ADD_ON_LABELS.contains(key));
+    let is_critical = app.pod_spec.text_at("priorityClassName").is_some_and(|class| class.starts_with("system-"));
+    let is_coredns = app.containers().any(|container| image_name(container).contains("coredns"));
+    app.object.namespace == "kube-system" && (is_managed || is_critical) && !is_coredns
+}

@@ -1,0 +1,245 @@
+//! Gives each workload its simulated clients and the path that their requests take. Manifests do not specify request
+//! rates, so the import has to guess every group of clients.
+
+use std::collections::BTreeMap;
+
+use super::announcements::L2Announcers;
+use super::balancers::{self, LoadBalancer};
+use super::calls::CalleeAddressing;
+use super::clouds::Cloud;
+use super::routers::{ProxyWorkload, ProxyWorkloads};
+use super::routes::{ExternalRoute, RouteFrontend, RouteResolver};
+use super::services::{PortPurpose, Service};
+use super::{addons, calls, client_exemptions};
+use crate::import::apps::scheduling::live;
+use crate::import::apps::{App, WorkloadKind};
+use crate::import::objects::Object;
+use crate::import::objects::lookup::ObjectIndex;
+use crate::import::output::naming::UniqueNameAllocator;
+use crate::import::output::tables::{ScenarioTable, Sourced, toml_string};
+use crate::import::profiles::Profiles;
+
+/// The assumed request rate of a client group, per second. The rate does not affect how long requests are at risk of
+/// being dropped.
+pub(crate) const ASSUMED_CLIENT_RPS: u32 = 10;
+
+/// The input objects, and the cloud provider that the cluster runs on.
+pub(crate) struct ClientImportContext<'c, 'a> {
+    pub(crate) objects: &'c [Object<'a>],
+    pub(crate) object_index: &'c ObjectIndex<'a>,
+    pub(crate) profiles: &'c Profiles,
+    pub(crate) cloud: Option<Sourced<Cloud>>,
+}
+
+/// The keys that make a client group a gRPC client of a headless Service.
+const GRPC_CLIENT_SETTINGS_TOML: &str = ", connections = \"kept-alive\", address_cache = {}";
+
+/// Chooses the load balancer of a Service of type LoadBalancer or NodePort.
+struct LoadBalancerResolver<'c, 'a> {
+    context: &'c ClientImportContext<'c, 'a>,
+    announcers: L2Announcers<'c, 'a>,
+}
+
+impl LoadBalancerResolver<'_, '_> {
+    fn load_balancer_for(&self, service: &Service<'_>) -> LoadBalancer {
+        match self
+            .announcers
+            .l2_settings_for_service(&service.object)
+            .filter(|_| service.service_type() == "LoadBalancer")
+        {
+            Some(keys) => LoadBalancer::for_l2_announced_service(service, keys),
+            None => LoadBalancer::for_service(service, self.context.cloud.as_ref()),
+        }
+    }
+}
+
+/// The ways in which requests reach one workload. Rates are in requests per second.
+#[derive(Clone, Debug, Default)]
+struct TrafficSources {
+    balancers: Vec<LoadBalancer>,
+    /// The rate of external clients that come through one of `balancers`.
+    external_rps: Option<u32>,
+    /// The rate of external clients that come through a proxy, by the proxy's name.
+    rps_by_proxy: BTreeMap<String, u32>,
+    /// The names of the workloads that call this one.
+    callers: Vec<(String, CalleeAddressing)>,
+    /// The rate of the in-cluster clients that represent unknown callers.
+    internal_rps: Option<u32>,
+    /// Whether the simulated in-cluster clients send DNS queries over UDP.
+    are_dns_queries: bool,
+    /// Set if the workload is an ingress controller or gateway, so that other workloads' requests pass through it.
+    proxy_workload: Option<ProxyWorkload>,
+}
+
+impl TrafficSources {
+    fn has_external_clients(&self) -> bool {
+        self.external_rps.is_some() || !self.rps_by_proxy.is_empty()
+    }
+
+    fn has_clients(&self) -> bool {
+        self.has_external_clients()
+            || !self.callers.is_empty()
+            || self.internal_rps.is_some()
+            || self.proxy_workload.is_some()
+    }
+
+    fn add_load_balancer(&mut self, balancer: LoadBalancer, service: &Service<'_>) {
+        self.balancers.push(balancer);
+        self.external_rps = self.external_rps.max(Some(rps_per_workload(service)));
+    }
+}
+
+/// Sets each workload's load balancer, ingress proxy (`router`) and clients. Returns whether the scenario needs the
+/// `clients` node pool, which hosts simulated in-cluster clients.
+pub(crate) fn import_clients_and_balancers<'a>(
+    apps: &mut [App<'a>],
+    services: &[Service<'a>],
+    context: &ClientImportContext<'_, 'a>,
+    cluster: &mut ScenarioTable,
+) -> bool {
+    let mut entries = vec![TrafficSources::default(); apps.len()];
+    let (lookup, profiles, cloud) = (context.object_index, context.profiles, context.cloud.as_ref().map(|it| it.value));
+    let chooser = LoadBalancerResolver { context, announcers: L2Announcers::new(apps, lookup, profiles) };
+    let resolver =
+        RouteResolver { object_index: lookup, proxies: ProxyWorkloads::new(apps, profiles), profiles, cloud };
+    for route in resolver.resolve_routes(context.objects, services, cluster) {
+        add_clients_for_route(&route, apps, &chooser, &mut entries);
+    }
+    for ((caller, called), path) in calls::find_caller_callee_pairs(apps, services, lookup) {
+        entries[called].callers.push((apps[caller].name.clone(), path));
+    }
+    add_dns_clients(apps, services, profiles, &mut entries);
+    let pairs = || services.iter().flat_map(|service| service.apps.iter().map(move |index| (service, *index)));
+    let served: Vec<_> = pairs()
+        .filter(|(service, index)| client_exemptions::reason_for_no_clients(&apps[*index], service).is_none())
+        .collect();
+    // A NodePort Service adds clients only to a workload without external ones, and a ClusterIP Service only to a
+    // workload without any.
+    for kind in ["LoadBalancer", "NodePort", "ClusterIP"] {
+        for &(service, index) in served.iter().filter(|(service, _)| service.service_type() == kind) {
+            let own = &mut entries[index];
+            match kind {
+                "ClusterIP" if !own.has_clients() => own.internal_rps = Some(rps_per_workload(service)),
+                "LoadBalancer" => own.add_load_balancer(chooser.load_balancer_for(service), service),
+                "NodePort" if !own.has_external_clients() => {
+                    own.add_load_balancer(chooser.load_balancer_for(service), service)
+                }
+                _ => {}
+            }
+        }
+    }
+    for (service, index) in pairs().filter(|(_, index)| !entries[*index].has_clients()) {
+        if let Some(exemption) = client_exemptions::reason_for_no_clients(&apps[index], service) {
+            let reason = format!("No clients are simulated: {}. To add a caller:", exemption.explanation());
+            apps[index].table.hint =
+                Some((reason, format!("traffic.users = {{ from = \"app:NAME\", rps = {ASSUMED_CLIENT_RPS} }}")));
+        }
+    }
+    let needs_pool = entries.iter().any(|own| own.internal_rps.is_some());
+    apps.iter_mut().zip(entries).for_each(|(app, own)| write_traffic_keys(app, own, context.object_index));
+    needs_pool
+}
+
+/// Adds the clients that measure cluster DNS itself. A DaemonSet is left out, because it serves its own node first.
+fn add_dns_clients(apps: &[App<'_>], services: &[Service<'_>], profiles: &Profiles, entries: &mut [TrafficSources]) {
+    let is_measured =
+        |index: &&usize| apps[**index].workload_kind != WorkloadKind::DaemonSet && live::has_ready_pod(&apps[**index]);
+    for service in services.iter().filter(|service| addons::is_cluster_dns(service)) {
+        for &index in service.apps.iter().filter(is_measured) {
+            entries[index].internal_rps = Some(rps_per_workload(service));
+            entries[index].are_dns_queries = !addons::has_node_local_dns(apps, profiles);
+        }
+    }
+}
+
+/// Whether some of the workload's clients are gRPC clients of a headless Service.
+pub(crate) fn has_grpc_clients(app: &App<'_>) -> bool {
+    app.table
+        .lines
+        .iter()
+        .any(|row| row.key.ends_with(".address_cache") || row.value.contains(GRPC_CLIENT_SETTINGS_TOML))
+}
+
+/// Adds simulated clients to the backend of an Ingress or route. Being routed to shows that a workload receives
+/// requests, whatever its role.
+fn add_clients_for_route(
+    route: &ExternalRoute<'_, '_>,
+    apps: &[App<'_>],
+    chooser: &LoadBalancerResolver<'_, '_>,
+    traffic_sources: &mut [TrafficSources],
+) {
+    let ExternalRoute { object, frontend: carrier, backend } = route;
+    for &index in backend.apps.iter().filter(|index| live::has_ready_pod(&apps[**index])) {
+        let balancer = match *carrier {
+            RouteFrontend::Proxy(router) if router.app_index != index => {
+                traffic_sources[router.app_index].proxy_workload = Some(router);
+                traffic_sources[index]
+                    .rps_by_proxy
+                    .insert(apps[router.app_index].name.clone(), rps_per_workload(backend));
+                continue;
+            }
+            RouteFrontend::Alb { auto_mode } => LoadBalancer::alb_for_ingress(object, backend, auto_mode),
+            RouteFrontend::GoogleHttp => {
+                LoadBalancer::gke_application_load_balancer(object, backend, chooser.context.object_index)
+            }
+            RouteFrontend::Nlb => LoadBalancer::gateway_nlb(object, backend),
+            RouteFrontend::PerNodeProxy(object) => {
+                let service =
+                    Service { object, apps: Vec::new(), purpose: PortPurpose::Clients, client_ports: Vec::new() };
+                chooser.load_balancer_for(&service).with_proxy_on_every_node()
+            }
+            RouteFrontend::Proxy(_) | RouteFrontend::Unknown => LoadBalancer::assumed_of_unknown_type(
+                &format!(
+                    "the input does not show which load balancer or proxy serves {} {}",
+                    object.kind_name, object.name
+                ),
+                object.yaml.location(),
+            ),
+        };
+        traffic_sources[index].add_load_balancer(balancer, backend);
+    }
+}
+
+/// Returns the request rate of each workload behind a Service, which splits its requests evenly.
+fn rps_per_workload(service: &Service<'_>) -> u32 {
+    (ASSUMED_CLIENT_RPS / service.apps.len().max(1) as u32).max(1)
+}
+
+fn write_traffic_keys(app: &mut App<'_>, mut traffic_sources: TrafficSources, lookup: &ObjectIndex<'_>) {
+    if let Some(router) = traffic_sources.proxy_workload {
+        router.add_router_key(app);
+        let reason = "external clients reach the ingress controller through a load balancer";
+        traffic_sources.balancers.push(LoadBalancer::assumed_of_unknown_type(reason, app.object.yaml.location()));
+        traffic_sources.external_rps = None;
+    }
+    balancers::add_load_balancer_keys(app, &traffic_sources.balancers, lookup);
+    let mut names = UniqueNameAllocator::default();
+    let mut group = |name: &str, from: String, rps: u32, reason: &str| {
+        let key = format!("traffic.{}", names.allocate_first_unused(&[name]));
+        app.table.add_assumed(&key, format!("{{ from = {from}, rps = {rps} }}"), reason);
+    };
+    let unknown_rate = "manifests do not specify request rates";
+    if let Some(rps) = traffic_sources.external_rps {
+        group("users", toml_string("outside"), rps, unknown_rate);
+    }
+    for (router, rps) in &traffic_sources.rps_by_proxy {
+        group("users", format!("\"outside\", via = {}", toml_string(router)), *rps, unknown_rate);
+    }
+    if let Some(rps) = traffic_sources.internal_rps {
+        let (keys, reason) = match traffic_sources.are_dns_queries {
+            true => (", dns_queries = {}", "pods send DNS queries from random source ports, and send lost ones again"),
+            false => ("", "the input does not show which clients call this Service, or how often"),
+        };
+        group("users", toml_string("pool:clients") + keys, rps, reason);
+    }
+    for (caller, path) in &traffic_sources.callers {
+        let (keys, how) = match path {
+            CalleeAddressing::Service => ("", "with this Service's address"),
+            CalleeAddressing::CachedAddresses => {
+                (GRPC_CLIENT_SETTINGS_TOML, "as a gRPC client of this headless Service")
+            }
+        };
+        let reason = format!("{caller} is configured {how}; {unknown_rate}");
+        group(caller, toml_string(&format!("app:{caller}")) + keys, ASSUMED_CLIENT_RPS, &reason);
+    }
+}

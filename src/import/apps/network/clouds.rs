@@ -1,0 +1,81 @@
+//! Detects the cloud provider that implements a cluster's load balancers.
+
+use crate::import::objects::Object;
+use crate::import::objects::lookup::ObjectIndex;
+use crate::import::output::tables::{Origin, Sourced};
+use crate::import::sources::terraform::{AKS_CLUSTER_TF_TYPE, EKS_NODE_GROUP_TF_TYPE, GKE_CLUSTER_TF_TYPE};
+use crate::import::syntax::tree::YamlRef;
+
+/// A cloud provider whose load balancers have presets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Cloud {
+    Aws,
+    AwsAutoMode,
+    Google,
+    Azure,
+}
+
+/// Cloud provider names as they appear at the start of a Node's `spec.providerID` and in kOps configurations.
+const CLOUD_BY_PROVIDER_ID_PREFIX: [(&str, Cloud); 3] =
+    [("aws", Cloud::Aws), ("gce", Cloud::Google), ("azure", Cloud::Azure)];
+/// Prefixes of the node labels that managed services set.
+const CLOUD_BY_NODE_LABEL_PREFIX: [(&str, Cloud); 3] = [
+    ("eks.amazonaws.com/", Cloud::Aws),
+    ("cloud.google.com/gke-", Cloud::Google),
+    ("kubernetes.azure.com/", Cloud::Azure),
+];
+/// Name prefixes of the upgrade strategies that imply a cloud's load balancer. Other than EKS Auto Mode, EKS strategies
+/// imply none: it depends on whether the AWS Load Balancer Controller is installed.
+const CLOUD_BY_STRATEGY_PREFIX: [(&str, Cloud); 3] =
+    [("eks-auto", Cloud::AwsAutoMode), ("gke-", Cloud::Google), ("aks-", Cloud::Azure)];
+/// The Terraform resource types that imply a cloud's load balancer.
+const CLOUD_BY_TERRAFORM_RESOURCE_TYPE: [(&str, Cloud); 3] =
+    [(EKS_NODE_GROUP_TF_TYPE, Cloud::Aws), (GKE_CLUSTER_TF_TYPE, Cloud::Google), (AKS_CLUSTER_TF_TYPE, Cloud::Azure)];
+
+/// Returns the cloud provider that the input names, or else the one that `--strategy` implies.
+pub(crate) fn detect_cloud(lookup: &ObjectIndex<'_>, strategy: Option<&str>) -> Option<Sourced<Cloud>> {
+    let of_kops = |cluster: Object<'_>| {
+        let at = cluster.yaml.get("spec.cloudProvider")?;
+        Some(Sourced::from_input(cloud_by_prefix(&CLOUD_BY_PROVIDER_ID_PREFIX, at.text()?)?, at.location()))
+    };
+    let of_eksctl = |it: Object<'_>| {
+        it.api_version.starts_with("eksctl.io").then(|| Sourced::from_input(Cloud::Aws, it.yaml.location()))
+    };
+    let of_terraform = |(kind, cloud): (&str, Cloud)| {
+        lookup.all_of_kind(kind).next().map(|it| Sourced::from_input(cloud, it.yaml.location()))
+    };
+    let of_strategy = || {
+        Some(Sourced {
+            value: cloud_by_prefix(&CLOUD_BY_STRATEGY_PREFIX, strategy?)?,
+            origin: Origin::Asked("--strategy"),
+        })
+    };
+    let nodes = lookup.all_of_kind("Node").filter_map(cloud_of_node);
+    nodes
+        .min_by_key(|cloud| cloud.value != Cloud::AwsAutoMode)
+        .or_else(|| lookup.all_of_kind("Cluster").find_map(of_kops))
+        .or_else(|| lookup.all_of_kind("ClusterConfig").find_map(of_eksctl))
+        .or_else(|| CLOUD_BY_TERRAFORM_RESOURCE_TYPE.into_iter().find_map(of_terraform))
+        .or_else(of_strategy)
+}
+
+fn cloud_of_node(node: Object<'_>) -> Option<Sourced<Cloud>> {
+    let mut labels = node.yaml.get("metadata.labels").into_iter().flat_map(YamlRef::map_entries);
+    if let Some((_, at)) =
+        labels.clone().find(|it| it.0 == "eks.amazonaws.com/compute-type" && it.1.text() == Some("auto"))
+    {
+        return Some(Sourced::from_input(Cloud::AwsAutoMode, at.location()));
+    }
+    match node.yaml.get("spec.providerID") {
+        Some(at) => {
+            Some(Sourced::from_input(cloud_by_prefix(&CLOUD_BY_PROVIDER_ID_PREFIX, at.text()?)?, at.location()))
+        }
+        None => labels.find_map(|(key, at)| {
+            Some(Sourced::from_input(cloud_by_prefix(&CLOUD_BY_NODE_LABEL_PREFIX, key)?, at.location()))
+        }),
+    }
+}
+
+fn cloud_by_prefix(table: &[(&str, Cloud)], text: &str) -> Option<Cloud> {
+    table.iter().find(|(prefix, _)| text.starts_with(prefix)).map(|(_, cloud)| *cloud)
+}

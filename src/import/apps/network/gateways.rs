@@ -1,0 +1,258 @@
+//! Finds the controller of each Gateway, and generates the objects that it would create if they are not in the input.
+//!
+//! A generated object has the location of its Gateway, and is owned by the object in which its settings are made.
+
+use std::collections::BTreeSet;
+
+use super::routers::ProxyWorkloads;
+use crate::import::apps::workloads::find_workloads;
+use crate::import::objects::Object;
+use crate::import::objects::kinds::Kind;
+use crate::import::objects::lookup::ObjectIndex;
+use crate::import::profiles::network::{DataPlane, GatewayController, NetworkRole};
+use crate::import::profiles::{Profile, Profiles};
+use crate::import::sources::read::Document;
+use crate::import::syntax::parse;
+use crate::import::syntax::tree::{YamlNode, YamlRef, YamlValue};
+
+const GATEWAY_API_GROUP: &str = "gateway.networking.k8s.io";
+/// The kinds that a Gateway controller creates only if the Gateway's parameters configure them.
+const OPTIONAL_DATA_PLANE_KINDS: [&str; 2] = ["PodDisruptionBudget", "HorizontalPodAutoscaler"];
+
+/// A Gateway API Gateway, with its class and controller as far as they are known.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Gateway<'p, 'a> {
+    pub(crate) object: Object<'a>,
+    pub(crate) class_name: &'a str,
+    class: Option<Object<'a>>,
+    pub(crate) controller: Option<(&'p Profile, &'p GatewayController)>,
+}
+
+impl<'p, 'a> Gateway<'p, 'a> {
+    /// Resolves an entry of `parentRefs` in a route of `namespace`.
+    pub(crate) fn from_route_parent_ref(
+        parent: YamlRef<'a>,
+        namespace: &str,
+        lookup: &ObjectIndex<'a>,
+        profiles: &'p Profiles,
+    ) -> Option<Gateway<'p, 'a>> {
+        let (namespace, name) = (parent.text_at("namespace").unwrap_or(namespace), parent.text_at("name")?);
+        let is_gateway = matches!(parent.text_at("kind"), None | Some("Gateway"));
+        let object = lookup.get_in_group(GATEWAY_API_GROUP, "Gateway", namespace, name).filter(|_| is_gateway)?;
+        let class_name = object.yaml.text_at("spec.gatewayClassName").unwrap_or_default();
+        let mut gateway = Gateway {
+            object,
+            class_name,
+            class: lookup.get_cluster_scoped("GatewayClass", class_name),
+            controller: None,
+        };
+        let controller_name = gateway.controller_name();
+        gateway.controller = profiles.gateway_controllers().find(|(_, controller)| match controller_name {
+            Some(name) => controller.controller_names.iter().any(|pattern| pattern.fits(name)),
+            None => controller.gateway_classes.iter().any(|pattern| pattern.fits(class_name)),
+        });
+        Some(gateway)
+    }
+
+    pub(crate) fn controller_name(&self) -> Option<&'a str> {
+        self.class?.yaml.text_at("spec.controllerName")
+    }
+
+    pub(crate) fn data_plane(&self) -> Option<DataPlane> {
+        self.controller.map(|(_, controller)| controller.data_plane)
+    }
+
+    /// The Service through which any node accepts the Gateway's connections.
+    pub(crate) fn service_exposed_on_every_node(&self, lookup: &ObjectIndex<'a>) -> Option<Object<'a>> {
+        let (_, controller) = self.controller?;
+        let service = controller.manifests.iter().find(|node| kind_of(node) == "Service")?;
+        let name =
+            self.fill_placeholders(service.child("metadata")?.child("name")?.text()?, &controller.default_namespace);
+        lookup.get("Service", self.object.namespace, &name)
+    }
+
+    fn fill_placeholders(&self, text: &str, controller_namespace: &str) -> String {
+        text.replace("$CONTROLLER_NAMESPACE", controller_namespace)
+            .replace("$NAMESPACE", self.object.namespace)
+            .replace("$NAME", self.object.name)
+            .replace("$CLASS", self.class_name)
+    }
+
+    /// The objects that configure the data plane, the most specific last. `None` if one of them is not in the input.
+    fn data_plane_config_objects(
+        &self,
+        controller: &GatewayController,
+        lookup: &ObjectIndex<'a>,
+    ) -> Option<Vec<Object<'a>>> {
+        let resolve = |reference: YamlRef<'a>| {
+            let (kind, name) = (reference.text_at("kind")?, reference.text_at("name")?);
+            lookup.get(kind, reference.text_at("namespace").unwrap_or(self.object.namespace), name)
+        };
+        let own = self.object.yaml.get("spec.infrastructure.parametersRef");
+        let of_class = self.class.and_then(|class| class.yaml.get("spec.parametersRef"));
+        let references = of_class.filter(|_| own.is_none() || controller.merges_parameters).into_iter().chain(own);
+        let defaults = controller.class_defaults_label.as_deref().and_then(|label| {
+            lookup.all_of_kind("ConfigMap").find(|config| config.labels().contains(&(label, self.class_name)))
+        });
+        defaults.map(Some).into_iter().chain(references.map(resolve)).collect()
+    }
+
+    /// The objects that the controller would create. `None` if the input configures them in an unknown way.
+    fn generate_data_plane_manifests(
+        &self,
+        controller_namespace: &str,
+        lookup: &ObjectIndex<'a>,
+    ) -> Option<Vec<YamlNode>> {
+        let (_, controller) = self.controller?;
+        let parameters = self.data_plane_config_objects(controller, lookup)?;
+        let mut nodes = controller.manifests.clone();
+        nodes
+            .iter_mut()
+            .for_each(|node| edit_scalars(node, &|text| self.fill_placeholders(text, controller_namespace)));
+        let mut configured = BTreeSet::new();
+        for source in [self.object].iter().chain(&parameters) {
+            let value_at =
+                |path: &str| field_at_dotted_path(source.yaml, path.strip_prefix(source.kind_name)?.strip_prefix('.')?);
+            if controller
+                .unsupported_fields
+                .iter()
+                .filter_map(|path| value_at(path))
+                .any(|it| it.as_bool() != Some(false))
+            {
+                return None;
+            }
+            for (value, target) in
+                controller.parameter_mappings.iter().filter_map(|(from, to)| Some((value_at(from)?, to)))
+            {
+                let (kind, path) = target.split_once('.').unwrap_or((target, ""));
+                let node = nodes.iter_mut().find(|node| kind_of(node) == kind)?;
+                let value = if path.is_empty() { parse_strategic_merge_patch(value)? } else { value.node.clone() };
+                strategic_merge(field_mut(node, path)?, value);
+                configured.insert(kind);
+            }
+        }
+        nodes.retain(|node| !OPTIONAL_DATA_PLANE_KINDS.contains(&kind_of(node)) || configured.contains(kind_of(node)));
+        let owner = parameters.last().unwrap_or(&self.object);
+        for node in &mut nodes {
+            let reference = yaml_map_of_strings([("kind", owner.kind_name), ("name", owner.name)]);
+            *field_mut(node, "metadata.ownerReferences")? =
+                YamlNode { line: 0, value: YamlValue::List(vec![reference]) };
+            set_source_line_recursively(node, self.object.yaml.node.line);
+        }
+        Some(nodes)
+    }
+}
+
+/// Generates the data plane of each Gateway that has routes, unless that data plane is in the input.
+pub(crate) fn generate_data_planes(objects: &[Object<'_>], profiles: &Profiles) -> Vec<Document> {
+    let is_route = |object: &&Object<'_>| object.kind == Kind::Route && object.api_group() == GATEWAY_API_GROUP;
+    if !objects.iter().any(|object| is_route(&object)) {
+        return Vec::new();
+    }
+    let (lookup, (apps, _)) = (ObjectIndex::new(objects), find_workloads(objects, &|_| String::new()));
+    let routers = ProxyWorkloads::new(&apps, profiles);
+    let parents = objects.iter().filter(is_route).flat_map(|route| {
+        let resolve = |parent| Gateway::from_route_parent_ref(parent, route.namespace, &lookup, profiles);
+        route.yaml.items_at("spec.parentRefs").filter_map(resolve).collect::<Vec<_>>()
+    });
+    let (mut seen, mut documents) = (BTreeSet::new(), Vec::new());
+    for gateway in parents.filter(|gateway| seen.insert((gateway.object.namespace, gateway.object.name))) {
+        let (Some((profile, controller)), at) = (gateway.controller, gateway.object.yaml) else { continue };
+        // A live Gateway's proxies may differ from the defaults, and a Gateway with a host name uses an existing proxy.
+        let is_managed = at.get("metadata.uid").is_none()
+            && at.items_at("spec.addresses").all(|address| address.text_at("type") != Some("Hostname"));
+        if !is_managed || routers.find_gateway_proxy(&gateway).is_some() {
+            continue;
+        }
+        let own =
+            profile.find_workload_with_role(&apps, NetworkRole::GatewayController).map(|app| app.object.namespace);
+        let nodes = gateway
+            .generate_data_plane_manifests(own.unwrap_or(&controller.default_namespace), &lookup)
+            .unwrap_or_default();
+        let is_new = |document: &Document| {
+            let at = YamlRef { file_index: document.file_index, node: &document.node };
+            let [namespace, name] =
+                ["metadata.namespace", "metadata.name"].map(|it| at.text_at(it).unwrap_or_default());
+            lookup.get(kind_of(at.node), namespace, name).is_none()
+        };
+        documents.extend(nodes.into_iter().map(|node| Document { file_index: at.file_index, node }).filter(is_new));
+    }
+    documents
+}
+
+fn kind_of(node: &YamlNode) -> &str {
+    node.child("kind").and_then(YamlNode::text).unwrap_or_default()
+}
+
+fn yaml_map_of_strings<const N: usize>(entries: [(&str, &str); N]) -> YamlNode {
+    let scalar = |text: &str| YamlNode { line: 0, value: YamlValue::Scalar { text: text.into(), quoted: true } };
+    YamlNode { line: 0, value: YamlValue::Map(entries.map(|(key, text)| (key.into(), scalar(text))).into()) }
+}
+
+/// Looks up a dotted path whose last key may itself contain dots, as the names of annotations do.
+fn field_at_dotted_path<'a>(yaml: YamlRef<'a>, path: &str) -> Option<YamlRef<'a>> {
+    yaml.field(path)
+        .or_else(|| path.split_once('.').and_then(|(key, rest)| field_at_dotted_path(yaml.field(key)?, rest)))
+}
+
+/// A strategic merge patch, given as a mapping or as YAML text. `None` for any other patch.
+fn parse_strategic_merge_patch(value: YamlRef<'_>) -> Option<YamlNode> {
+    let patch = match value.text() {
+        Some(text) => parse::parse_manifest_file("", text).ok()?.documents.pop()?,
+        None => value.node.clone(),
+    };
+    matches!(patch.value, YamlValue::Map(_)).then_some(patch)
+}
+
+/// The field at a dotted path, in which a number selects an item of a list. Missing mappings are created.
+fn field_mut<'n>(node: &'n mut YamlNode, path: &str) -> Option<&'n mut YamlNode> {
+    path.split('.').filter(|key| !key.is_empty()).try_fold(node, |node, key| match &mut node.value {
+        YamlValue::List(items) => items.get_mut(key.parse::<usize>().ok()?),
+        YamlValue::Map(entries) => Some(entry_mut(entries, key)),
+        YamlValue::Scalar { .. } => None,
+    })
+}
+
+fn entry_mut<'e>(entries: &'e mut Vec<(Box<str>, YamlNode)>, key: &str) -> &'e mut YamlNode {
+    let place = entries.iter().position(|(name, _)| &**name == key).unwrap_or_else(|| {
+        entries.push((key.into(), yaml_map_of_strings([])));
+        entries.len() - 1
+    });
+    &mut entries[place].1
+}
+
+/// Merges `patch` into `node` as a strategic merge patch does: mappings by key, and lists of named items by name.
+fn strategic_merge(node: &mut YamlNode, patch: YamlNode) {
+    let name = |item: &YamlNode| item.child("name").and_then(YamlNode::text).map(str::to_owned);
+    match (&mut node.value, patch.value) {
+        (YamlValue::Map(entries), YamlValue::Map(changes)) => {
+            changes.into_iter().for_each(|(key, change)| strategic_merge(entry_mut(entries, &key), change));
+        }
+        (YamlValue::List(items), YamlValue::List(changes)) if items.iter().all(|item| name(item).is_some()) => {
+            for change in changes {
+                match items.iter_mut().find(|item| name(item) == name(&change)) {
+                    Some(item) => strategic_merge(item, change),
+                    None => items.push(change),
+                }
+            }
+        }
+        (value, change) => *value = change,
+    }
+}
+
+fn edit_scalars(node: &mut YamlNode, edit: &dyn Fn(&str) -> String) {
+    match &mut node.value {
+        YamlValue::Scalar { text, .. } => *text = edit(text).into(),
+        YamlValue::List(items) => items.iter_mut().for_each(|item| edit_scalars(item, edit)),
+        YamlValue::Map(entries) => entries.iter_mut().for_each(|(_, value)| edit_scalars(value, edit)),
+    }
+}
+
+fn set_source_line_recursively(node: &mut YamlNode, line: u32) {
+    node.line = line;
+    match &mut node.value {
+        YamlValue::Scalar { .. } => {}
+        YamlValue::List(items) => items.iter_mut().for_each(|item| set_source_line_recursively(item, line)),
+        YamlValue::Map(entries) => entries.iter_mut().for_each(|(_, value)| set_source_line_recursively(value, line)),
+    }
+}

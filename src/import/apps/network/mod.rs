@@ -1,0 +1,14 @@
+//! How requests reach a workload: Services, routes, proxies, load balancers and the simulated clients.
+
+pub(crate) mod addons;
+pub(crate) mod announcements;
+pub(crate) mod balancers;
+pub(crate) mod calls;
+pub(crate) mod client_exemptions;
+pub(crate) mod clients;
+pub(crate) mod clouds;
+pub(crate) mod gateways;
+pub(crate) mod podless_services;
+pub(crate) mod routers;
+pub(crate) mod routes;
+pub(crate) mod services;

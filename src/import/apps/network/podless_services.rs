@@ -1,0 +1,119 @@
+//! Services and routes whose requests reach no pod in the input, so that no request to them is simulated.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::services::{PortPurpose, Service};
+use crate::import::objects::kinds::Kind;
+use crate::import::objects::selector::Selector;
+use crate::import::objects::{Labels, Object, labels_at};
+use crate::import::output::gaps::{Gap, UnsimulatedPart};
+use crate::import::output::tables::ScenarioTable;
+
+const MISSING_PODS_FIX_HINT: &str = "add the missing manifests or, if the pods get their labels at run time, read the \
+                   cluster with --context NAME";
+
+/// Reports each Service whose requests reach no pod, once.
+#[derive(Debug)]
+pub(crate) struct PodlessServiceReporter<'a> {
+    has_live_pods: bool,
+    /// The labels of Jobs, CronJobs and static or finished pods, by namespace. These serve no simulated requests.
+    non_serving_pod_labels: BTreeMap<&'a str, Vec<Labels<'a>>>,
+    reported_services: BTreeSet<(&'a str, &'a str)>,
+}
+
+/// A Service that a route refers to, and that selects no pod.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PodlessBackend<'a> {
+    pub(crate) namespace: &'a str,
+    pub(crate) name: &'a str,
+    /// The Service object, or `None` if it is not in the input.
+    pub(crate) object: Option<Object<'a>>,
+    /// False if the route applies only inside a service mesh, where its hosts need not be Services.
+    pub(crate) is_exposed: bool,
+}
+
+impl<'a> PodlessServiceReporter<'a> {
+    pub(crate) fn new(objects: &[Object<'a>]) -> PodlessServiceReporter<'a> {
+        let mut other_pods: BTreeMap<&str, Vec<Labels<'_>>> = BTreeMap::new();
+        let paths = [
+            (Kind::Job, "spec.template.metadata.labels"),
+            (Kind::CronJob, "spec.jobTemplate.spec.template.metadata.labels"),
+            (Kind::Pod, "metadata.labels"),
+        ];
+        for object in objects {
+            if let Some((_, path)) = paths.iter().find(|(kind, _)| *kind == object.kind) {
+                other_pods.entry(object.namespace).or_default().push(labels_at(object.yaml, path));
+            }
+        }
+        let has_live_pods = objects.iter().any(|it| it.kind == Kind::Pod && it.yaml.get("status.phase").is_some());
+        PodlessServiceReporter { has_live_pods, non_serving_pod_labels: other_pods, reported_services: BTreeSet::new() }
+    }
+
+    /// Whether the object comes from a live export with pods. A Service without pods then had no endpoints before the
+    /// upgrade either.
+    fn is_from_export_with_pods(&self, object: &Object<'_>) -> bool {
+        self.has_live_pods && object.yaml.get("metadata.uid").is_some()
+    }
+
+    /// Reports a backend of an Ingress or route that reaches no pod.
+    pub(crate) fn report_podless_backend(
+        &mut self,
+        route: &Object<'a>,
+        backend: PodlessBackend<'a>,
+        cluster: &mut ScenarioTable,
+    ) {
+        let PodlessBackend { namespace, name, object, is_exposed } = backend;
+        let (problem, is_unknown) = match object {
+            None => ("is not in the input", !self.is_from_export_with_pods(route)),
+            Some(it) if it.yaml.text_at("spec.type") == Some("ExternalName") => ("is an ExternalName Service", false),
+            Some(it) if it.yaml.get("spec.selector").is_none() => ("has no selector", true),
+            Some(it) => ("selects no pod in the input", !self.is_from_export_with_pods(&it)),
+        };
+        if !is_unknown || !is_exposed {
+            let reason = format!("the backend Service `{name}` {problem}");
+            cluster.add_unsupported_field(
+                &format!("{} {}", route.kind_name, route.name),
+                reason,
+                route.yaml.location(),
+            );
+        } else if self.reported_services.insert((namespace, name)) {
+            let message = format!(
+                "{} reaches no pod through Service {name}, which {problem}; its requests are not simulated",
+                route.display_name()
+            );
+            cluster.unsimulated_inputs.push(Gap::for_object(
+                UnsimulatedPart::PodlessService { namespace, service: name },
+                route,
+                message,
+                MISSING_PODS_FIX_HINT,
+            ));
+        }
+    }
+
+    /// Reports the client-facing Services that select no pod.
+    pub(crate) fn report_podless_services(&self, services: &[Service<'a>], cluster: &mut ScenarioTable) {
+        for Service { object, .. } in
+            services.iter().filter(|it| it.apps.is_empty() && it.purpose == PortPurpose::Clients)
+        {
+            let selector = Selector::from_label_map(object.yaml.get("spec.selector"));
+            let mut others = self.non_serving_pod_labels.get(object.namespace).into_iter().flatten();
+            if self.reported_services.contains(&(object.namespace, object.name))
+                || others.any(|labels| selector.fits(labels))
+            {
+                continue;
+            }
+            if self.is_from_export_with_pods(object) {
+                cluster.add_unsupported_field(
+                    &object.display_name(),
+                    "it selects no pod, so it has no endpoints",
+                    object.yaml.location(),
+                );
+            } else {
+                let message =
+                    format!("{} selects no pod in the input, so its requests are not simulated", object.display_name());
+                let topic = UnsimulatedPart::PodlessService { namespace: object.namespace, service: object.name };
+                cluster.unsimulated_inputs.push(Gap::for_object(topic, object, message, MISSING_PODS_FIX_HINT));
+            }
+        }
+    }
+}

@@ -1,0 +1,199 @@
+//! Recognizes ingress controllers and gateway proxies among the workloads.
+
+use super::client_exemptions;
+use super::gateways::Gateway;
+use crate::import::apps::App;
+use crate::import::apps::lifecycle::mesh;
+use crate::import::apps::scheduling::live;
+use crate::import::objects::Object;
+use crate::import::objects::selector::Selector;
+use crate::import::profiles::Profiles;
+use crate::import::profiles::network::{DataPlane, RouterPreset};
+use crate::import::syntax::tree::YamlRef;
+
+/// An ingress controller or gateway proxy that is recognized by its name or image.
+#[derive(Debug)]
+struct KnownProxyProduct {
+    /// Parts of the workload's name or of its main container's image.
+    name_keywords: &'static [&'static str],
+    /// The word that identifies the product in an ingress class, gateway class or controller name.
+    class_keyword: &'static str,
+    /// The name of the built-in ingress controller preset (scenario key `router`) that is closest to this product.
+    preset: &'static str,
+}
+
+const ISTIO_PROXY_PRODUCT: KnownProxyProduct =
+    KnownProxyProduct { name_keywords: &["istio-ingress", "istio/proxyv2"], class_keyword: "istio", preset: "envoy" };
+const ENVOY_PROXY_PRODUCT: KnownProxyProduct =
+    KnownProxyProduct { name_keywords: &["envoy"], class_keyword: "envoy", preset: "envoy" };
+static PROXY_PRODUCTS: [KnownProxyProduct; 7] = [
+    KnownProxyProduct { name_keywords: &["ingress-nginx", "nginx-ingress"], class_keyword: "nginx", preset: "nginx" },
+    KnownProxyProduct { name_keywords: &["traefik"], class_keyword: "traefik", preset: "nginx" },
+    KnownProxyProduct {
+        name_keywords: &["haproxy-ingress", "haproxytech/kubernetes-ingress"],
+        class_keyword: "haproxy",
+        preset: "nginx",
+    },
+    KnownProxyProduct { name_keywords: &["kong"], class_keyword: "kong", preset: "nginx" },
+    KnownProxyProduct { name_keywords: &["contour"], class_keyword: "contour", preset: "envoy" },
+    ISTIO_PROXY_PRODUCT,
+    ENVOY_PROXY_PRODUCT,
+];
+/// Parts of the names of workloads that are installed with a controller but proxy no requests.
+const NON_PROXY_NAME_KEYWORDS: [&str; 8] =
+    ["admission", "default", "operator", "cert", "patch", "forward-auth", "migrations", "postgres"];
+/// The proxy product for workloads whose product profile sets `router` to `nginx`. Such proxies serve only Gateways.
+static PROFILE_DEFINED_NGINX_PROXY: KnownProxyProduct =
+    KnownProxyProduct { name_keywords: &[], class_keyword: "nginx", preset: "nginx" };
+static PROFILE_DEFINED_ENVOY_PROXY: KnownProxyProduct = ENVOY_PROXY_PRODUCT;
+/// Pod labels that name the Gateway which a proxy was created for.
+const GATEWAY_NAME_POD_LABELS: [&str; 2] =
+    ["gateway.networking.k8s.io/gateway-name", "gateway.envoyproxy.io/owning-gateway-name"];
+/// The pod label with the Gateway's namespace, if the proxy runs in another one.
+const GATEWAY_NAMESPACE_LABEL: &str = "gateway.envoyproxy.io/owning-gateway-namespace";
+/// The pod label of a proxy that serves all Gateways of a class.
+const GATEWAY_CLASS_LABEL: &str = "gateway.envoyproxy.io/owning-gatewayclass";
+
+/// A workload that can proxy requests to other workloads.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ProxyWorkload {
+    pub(crate) app_index: usize,
+    product: &'static KnownProxyProduct,
+}
+
+impl ProxyWorkload {
+    /// Sets `router` in the workload's table to the preset for this proxy.
+    pub(crate) fn add_router_key(self, app: &mut App<'_>) {
+        let reason = match self.product.preset == "envoy" || self.product.class_keyword == "nginx" {
+            true => "ingress controller detected from the workload's name or image",
+            false => "closest available preset for this ingress controller",
+        };
+        app.table.add_assumed("router", format!("\"{}\"", self.product.preset), reason);
+    }
+}
+
+/// The running ingress controllers and gateway proxies among the imported workloads.
+pub(crate) struct ProxyWorkloads<'r, 'a> {
+    apps: &'r [App<'a>],
+    recognized: Vec<ProxyWorkload>,
+    /// The proxies that are recognized by a product profile instead of the built-in list of proxy products.
+    profile_defined: Vec<ProxyWorkload>,
+}
+
+impl<'r, 'a> ProxyWorkloads<'r, 'a> {
+    pub(crate) fn new(apps: &'r [App<'a>], profiles: &Profiles) -> ProxyWorkloads<'r, 'a> {
+        let mut routers = ProxyWorkloads { apps, recognized: Vec::new(), profile_defined: Vec::new() };
+        for (index, app) in apps.iter().enumerate().filter(|(_, app)| live::has_ready_pod(app)) {
+            let router = |product| ProxyWorkload { app_index: index, product };
+            match profiles.find_network_setting(app, |rule| rule.router) {
+                Some((_, RouterPreset::Nginx)) => routers.profile_defined.push(router(&PROFILE_DEFINED_NGINX_PROXY)),
+                Some((_, RouterPreset::Envoy)) => routers.profile_defined.push(router(&PROFILE_DEFINED_ENVOY_PROXY)),
+                None => routers.recognized.extend(detect_proxy_product(app).map(router)),
+            }
+        }
+        routers
+    }
+
+    /// Finds the controller of an Ingress. `class_names` are its class and that class's controller, if known.
+    pub(crate) fn find_ingress_controller(&self, class_names: &[&str]) -> Option<ProxyWorkload> {
+        let is_class_flag = |word: &str| {
+            word.split_once('=').is_some_and(|(flag, value)| flag.contains("class") && class_names.contains(&value))
+        };
+        let has_flag = |router: &&ProxyWorkload| {
+            let words = self.apps[router.app_index]
+                .containers()
+                .flat_map(|it| it.items_at("args").chain(it.items_at("command")));
+            words.filter_map(YamlRef::text).any(is_class_flag)
+        };
+        let is_named =
+            |product: &KnownProxyProduct| class_names.iter().any(|name| name.contains(product.class_keyword));
+        // A class that names no product is probably served by whichever ingress controller is installed.
+        let serves_any = |router: &&ProxyWorkload| {
+            !PROXY_PRODUCTS.iter().any(is_named)
+                && ![ISTIO_PROXY_PRODUCT.class_keyword, ENVOY_PROXY_PRODUCT.class_keyword]
+                    .contains(&router.product.class_keyword)
+        };
+        let all = || self.recognized.iter();
+        all()
+            .find(has_flag)
+            .or_else(|| all().find(|it| is_named(it.product)))
+            .or_else(|| all().find(serves_any))
+            .copied()
+    }
+
+    /// Finds the proxy that was created for the Gateway with this namespace and name.
+    pub(crate) fn find_proxy_created_for_gateway(&self, namespace: &str, name: &str) -> Option<ProxyWorkload> {
+        let is_for_it = |router: &&ProxyWorkload| {
+            let app = &self.apps[router.app_index];
+            gateway_name(app) == Some(name)
+                && pod_label_value(app, GATEWAY_NAMESPACE_LABEL).unwrap_or(app.object.namespace) == namespace
+        };
+        self.profile_defined.iter().chain(&self.recognized).find(is_for_it).copied()
+    }
+
+    /// Finds the proxy of a Gateway API Gateway: its own, or one that it shares with other Gateways.
+    pub(crate) fn find_gateway_proxy(&self, gateway: &Gateway<'_, '_>) -> Option<ProxyWorkload> {
+        let is_shared_by_profile = |router: &&ProxyWorkload| {
+            let app = &self.apps[router.app_index];
+            gateway_name(app).is_none()
+                && pod_label_value(app, GATEWAY_CLASS_LABEL).is_none_or(|class| class == gateway.class_name)
+                && gateway.controller.is_some_and(|(it, _)| it.has_network_rule_for(app, |rule| rule.router.is_some()))
+        };
+        // Istio and Envoy Gateway create a proxy for each Gateway; the other products share one proxy among Gateways.
+        let is_shared_by_name = |router: &&ProxyWorkload| {
+            let (class, names) = (router.product.class_keyword, [Some(gateway.class_name), gateway.controller_name()]);
+            gateway.data_plane() != Some(DataPlane::Deployment)
+                && ![ISTIO_PROXY_PRODUCT.class_keyword, ENVOY_PROXY_PRODUCT.class_keyword].contains(&class)
+                && names.iter().flatten().any(|name| name.contains(class))
+        };
+        let shared = || {
+            self.profile_defined
+                .iter()
+                .find(is_shared_by_profile)
+                .or_else(|| self.recognized.iter().find(is_shared_by_name))
+        };
+        self.find_proxy_created_for_gateway(gateway.object.namespace, gateway.object.name).or_else(|| shared().copied())
+    }
+
+    /// The proxy that an Istio Gateway selects, or any Istio gateway if that object is not in the input.
+    pub(crate) fn find_istio_gateway_proxy(&self, gateway: Option<Object<'_>>) -> Option<ProxyWorkload> {
+        let selector = Selector::from_label_map(gateway.and_then(|it| it.yaml.get("spec.selector")));
+        let selects = |it: &&ProxyWorkload| {
+            it.product.class_keyword == ISTIO_PROXY_PRODUCT.class_keyword
+                && selector.fits(&self.apps[it.app_index].labels)
+        };
+        self.recognized.iter().find(selects).copied()
+    }
+}
+
+fn pod_label_value<'a>(app: &App<'a>, name: &str) -> Option<&'a str> {
+    app.labels.iter().find(|(key, _)| *key == name).map(|(_, value)| *value)
+}
+
+/// The name of the Gateway that a proxy was created for.
+fn gateway_name<'a>(app: &App<'a>) -> Option<&'a str> {
+    GATEWAY_NAME_POD_LABELS.iter().find_map(|name| pod_label_value(app, name))
+}
+
+/// Identifies the proxy that a workload runs. Only the main container counts: an application with an Envoy sidecar is
+/// not an ingress controller.
+fn detect_proxy_product(app: &App<'_>) -> Option<&'static KnownProxyProduct> {
+    let name = app.object.name;
+    // The name of a proxy that was created for a Gateway can contain any word, such as the namespace `default`.
+    if client_exemptions::is_proxy_control_plane(app)
+        || gateway_name(app).is_none() && NON_PROXY_NAME_KEYWORDS.iter().any(|word| name.contains(word))
+    {
+        return None;
+    }
+    let Some(main) = app.pod_spec.items_at("containers").find(|container| !mesh::is_mesh_proxy(container)) else {
+        let is_istio =
+            app.pod_spec.items_at("containers").any(|container| container.text_at("name") == Some("istio-proxy"));
+        return PROXY_PRODUCTS
+            .iter()
+            .find(|product| is_istio && product.class_keyword == ISTIO_PROXY_PRODUCT.class_keyword);
+    };
+    let image = main.text_at("image").unwrap_or_default();
+    PROXY_PRODUCTS
+        .iter()
+        .find(|product| product.name_keywords.iter().any(|word| name.contains(word) || image.contains(word)))
+}

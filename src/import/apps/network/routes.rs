@@ -1,0 +1,217 @@
+//! Resolves Ingresses and routes to their backend Services and to the load balancer or proxy that serves them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::clouds::Cloud;
+use super::gateways::Gateway;
+use super::podless_services::{PodlessBackend, PodlessServiceReporter};
+use super::routers::{ProxyWorkload, ProxyWorkloads};
+use super::services::Service;
+use crate::base::CollectBTreeMap;
+use crate::import::objects::Object;
+use crate::import::objects::kinds::Kind;
+use crate::import::objects::lookup::ObjectIndex;
+use crate::import::output::gaps::{Gap, UnsimulatedPart};
+use crate::import::output::tables::ScenarioTable;
+use crate::import::profiles::Profiles;
+use crate::import::profiles::network::DataPlane;
+use crate::import::syntax::tree::YamlRef;
+
+const DEFAULT_INGRESS_CLASS: &str = "ingressclass.kubernetes.io/is-default-class";
+
+/// The load balancer or proxy that forwards a route's requests to its backends.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum RouteFrontend<'a> {
+    /// An AWS Application Load Balancer. The defaults of EKS Auto Mode and the AWS Load Balancer Controller differ.
+    Alb { auto_mode: bool },
+    /// A Google Cloud Application Load Balancer.
+    GoogleHttp,
+    /// An AWS Network Load Balancer.
+    Nlb,
+    /// A proxy on every node, which receives connections through this Service.
+    PerNodeProxy(Object<'a>),
+    /// An ingress controller or gateway proxy that is one of the imported workloads.
+    Proxy(ProxyWorkload),
+    /// A load balancer or ingress controller that is not in the input or has no built-in model.
+    Unknown,
+}
+
+/// A path from outside the cluster to a Service.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ExternalRoute<'s, 'a> {
+    pub(crate) object: Object<'a>,
+    pub(crate) frontend: RouteFrontend<'a>,
+    pub(crate) backend: &'s Service<'a>,
+}
+
+/// Resolves Ingresses and routes against the other objects in the input.
+pub(crate) struct RouteResolver<'r, 'a> {
+    pub(crate) object_index: &'r ObjectIndex<'a>,
+    pub(crate) proxies: ProxyWorkloads<'r, 'a>,
+    pub(crate) profiles: &'r Profiles,
+    pub(crate) cloud: Option<Cloud>,
+}
+
+impl<'a> RouteResolver<'_, 'a> {
+    /// Returns all paths from outside the cluster to Services. Services and Gateways without pods are reported in
+    /// `cluster`.
+    pub(crate) fn resolve_routes<'s>(
+        &self,
+        objects: &[Object<'a>],
+        services: &'s [Service<'a>],
+        cluster: &mut ScenarioTable,
+    ) -> Vec<ExternalRoute<'s, 'a>> {
+        let by_name: BTreeMap<_, _> =
+            services.iter().map(|it| ((it.object.namespace, it.object.name), it)).collect_map();
+        let (mut routes, mut unreached, mut gateways) =
+            (Vec::new(), PodlessServiceReporter::new(objects), BTreeMap::new());
+        for object in objects.iter().filter(|object| matches!(object.kind, Kind::Ingress | Kind::Route)) {
+            let mut backends = BTreeSet::new();
+            object
+                .yaml
+                .field("spec")
+                .into_iter()
+                .for_each(|spec| collect_backend_service_names(spec, object.namespace, &mut backends));
+            let carriers = self.frontends_serving_route(object);
+            gateways.extend(self.gateways_without_proxies(object).into_iter().map(|it| ((it.namespace, it.name), it)));
+            for (namespace, name) in backends {
+                if let Some(backend) = by_name.get(&(namespace, name)).filter(|it| !it.apps.is_empty()) {
+                    routes.extend(carriers.iter().map(|it| ExternalRoute { object: *object, frontend: *it, backend }));
+                } else {
+                    let service = self.object_index.get("Service", namespace, name);
+                    let backend = PodlessBackend { namespace, name, object: service, is_exposed: !carriers.is_empty() };
+                    unreached.report_podless_backend(object, backend, cluster);
+                }
+            }
+        }
+        unreached.report_podless_services(services, cluster);
+        cluster.unsimulated_inputs.extend(gateways.values().map(missing_gateway_proxy_gap));
+        routes
+    }
+
+    /// Returns the load balancers and proxies that serve a route. Empty if it applies only inside a service mesh.
+    fn frontends_serving_route(&self, route: &Object<'a>) -> Vec<RouteFrontend<'a>> {
+        if route.kind == Kind::Ingress {
+            vec![self.ingress_frontend(route)]
+        } else if route.kind_name == "VirtualService" {
+            let gateways =
+                route.yaml.items_at("spec.gateways").filter_map(YamlRef::text).filter(|name| *name != "mesh");
+            let carrier = |reference: &str| {
+                let (namespace, name) = reference.split_once('/').unwrap_or((route.namespace, reference));
+                self.proxies
+                    .find_istio_gateway_proxy(self.object_index.get("Gateway", namespace, name))
+                    .map_or(RouteFrontend::Unknown, RouteFrontend::Proxy)
+            };
+            gateways.map(carrier).collect()
+        } else {
+            let parents =
+                route.yaml.items_at("spec.parentRefs").filter(|parent| parent.text_at("kind") != Some("Service"));
+            parents.map(|parent| self.gateway_frontend(parent, route.namespace)).collect()
+        }
+    }
+
+    fn ingress_frontend(&self, ingress: &Object<'a>) -> RouteFrontend<'a> {
+        let named = ingress.yaml.text_at("spec.ingressClassName").or(ingress.annotation("kubernetes.io/ingress.class"));
+        let class = match named {
+            Some(name) => self.object_index.get_cluster_scoped("IngressClass", name),
+            None => self.object_index.find_default_class_object("IngressClass", &[DEFAULT_INGRESS_CLASS]),
+        };
+        let name = named.or(class.map(|class| class.name));
+        let controller = class.and_then(|class| class.yaml.text_at("spec.controller"));
+        let is_annotated = |prefix: &str| {
+            ingress
+                .yaml
+                .get("metadata.annotations")
+                .into_iter()
+                .flat_map(YamlRef::map_entries)
+                .any(|it| it.0.starts_with(prefix))
+        };
+        let auto_mode = self.cloud == Some(Cloud::AwsAutoMode);
+        match (controller, name) {
+            (Some("eks.amazonaws.com/alb"), _) => RouteFrontend::Alb { auto_mode: true },
+            (Some("ingress.k8s.aws/alb"), _) => RouteFrontend::Alb { auto_mode: false },
+            (None, Some("alb")) => RouteFrontend::Alb { auto_mode },
+            (None, None) if is_annotated("alb.ingress.kubernetes.io/") => RouteFrontend::Alb { auto_mode },
+            // Source: kubernetes/ingress-gce `pkg/utils/utils.go`, `IsGCEIngress`.
+            (None, Some("gce" | "gce-internal" | "gce-regional-external")) => RouteFrontend::GoogleHttp,
+            (None, None) if self.cloud == Some(Cloud::Google) || is_annotated("networking.gke.io/") => {
+                RouteFrontend::GoogleHttp
+            }
+            // Azure Application Gateway sends requests directly to pods, bypassing any ingress controller.
+            (_, Some("azure-application-gateway" | "azure/application-gateway")) => RouteFrontend::Unknown,
+            _ => {
+                let names: Vec<&str> = name.into_iter().chain(controller).collect();
+                self.proxies.find_ingress_controller(&names).map_or(RouteFrontend::Unknown, RouteFrontend::Proxy)
+            }
+        }
+    }
+
+    fn gateway_frontend(&self, parent_ref: YamlRef<'a>, namespace: &str) -> RouteFrontend<'a> {
+        let Some(gateway) = Gateway::from_route_parent_ref(parent_ref, namespace, self.object_index, self.profiles)
+        else {
+            let namespace = parent_ref.text_at("namespace").unwrap_or(namespace);
+            let router = parent_ref
+                .text_at("name")
+                .and_then(|name| self.proxies.find_proxy_created_for_gateway(namespace, name));
+            return router.map_or(RouteFrontend::Unknown, RouteFrontend::Proxy);
+        };
+        match gateway.data_plane() {
+            Some(DataPlane::GoogleHttpLoadBalancer) => RouteFrontend::GoogleHttp,
+            Some(DataPlane::Alb) => RouteFrontend::Alb { auto_mode: false },
+            Some(DataPlane::Nlb) => RouteFrontend::Nlb,
+            Some(DataPlane::External) => RouteFrontend::Unknown,
+            Some(DataPlane::AnyNode) => gateway
+                .service_exposed_on_every_node(self.object_index)
+                .map_or(RouteFrontend::Unknown, RouteFrontend::PerNodeProxy),
+            Some(DataPlane::Deployment) | None => {
+                self.proxies.find_gateway_proxy(&gateway).map_or(RouteFrontend::Unknown, RouteFrontend::Proxy)
+            }
+        }
+    }
+
+    /// The Gateways of a route whose proxies run in the cluster but are not among the workloads.
+    fn gateways_without_proxies(&self, route: &Object<'a>) -> Vec<Object<'a>> {
+        let is_unknown =
+            |parent: &YamlRef<'a>| matches!(self.gateway_frontend(*parent, route.namespace), RouteFrontend::Unknown);
+        let parents = route.yaml.items_at("spec.parentRefs").filter(is_unknown);
+        let gateways = parents
+            .filter_map(|it| Gateway::from_route_parent_ref(it, route.namespace, self.object_index, self.profiles));
+        gateways.filter(|it| it.data_plane() != Some(DataPlane::External)).map(|it| it.object).collect()
+    }
+}
+
+fn missing_gateway_proxy_gap(gateway: &Object<'_>) -> Gap {
+    let message = format!(
+        "the proxy pods of {} were not found in the input, so requests lost while they move are not simulated",
+        gateway.display_name()
+    );
+    let fix = "read the cluster with --context NAME, which includes the proxies that the gateway controller creates";
+    Gap::for_object(UnsimulatedPart::GatewayProxies, gateway, message, fix)
+}
+
+/// Collects the namespace and name of each Service that a route refers to: `backend.service.name`,
+/// `backend.serviceName`, `backendRefs[]`, `destination.host` and `to.name`.
+pub(crate) fn collect_backend_service_names<'a>(
+    yaml: YamlRef<'a>,
+    namespace: &'a str,
+    backends: &mut BTreeSet<(&'a str, &'a str)>,
+) {
+    for (key, value) in yaml.map_entries() {
+        let reference =
+            |yaml: YamlRef<'a>| Some((yaml.text_at("namespace").unwrap_or(namespace), yaml.text_at("name")?));
+        match key {
+            // The port name `use-annotation` marks an AWS Load Balancer Controller action, so the backend is not a
+            // Service.
+            _ if [value.text_at("port.name"), yaml.text_at("servicePort")].contains(&Some("use-annotation")) => {}
+            "serviceName" => backends.extend(value.text().map(|name| (namespace, name))),
+            "service" | "to" => backends.extend(reference(value)),
+            "backendRefs" => backends.extend(value.list_items().filter_map(reference)),
+            "destination" => backends.extend(value.text_at("host").and_then(|host| {
+                let mut labels = host.split('.');
+                labels.next().map(|name| (labels.next().unwrap_or(namespace), name))
+            })),
+            _ => collect_backend_service_names(value, namespace, backends),
+        }
+    }
+    yaml.list_items().for_each(|item| collect_backend_service_names(item, namespace, backends));
+}

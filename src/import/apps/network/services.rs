@@ -1,0 +1,177 @@
+//! Resolves each Service to the workloads that it selects, and classifies its ports.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::import::apps::label_index::WorkloadLabelIndex;
+use crate::import::apps::{App, SelectedPodCount};
+use crate::import::objects::kinds::Kind;
+use crate::import::objects::lookup::ObjectIndex;
+use crate::import::objects::selector::Selector;
+use crate::import::objects::{Object, ObjectId};
+use crate::import::output::gaps::{Gap, UnsimulatedPart};
+use crate::import::syntax::tree::YamlRef;
+
+/// The port on which the API server calls a Service by default. Source: kubernetes/api `ServiceReference`.
+const DEFAULT_SERVICE_REFERENCE_PORT: &str = "443";
+/// The ports on which webhooks usually accept the API server's TLS connections; an estimate.
+const WEBHOOK_PORTS: [&str; 3] = ["443", "8443", "9443"];
+/// Words in the names of ports that only monitoring systems connect to.
+const MONITORING_PORT_NAME_KEYWORDS: [&str; 7] =
+    ["prometheus", "monitoring", "health", "healthz", "healthcheck", "profiling", "pprof"];
+/// Endings that mark a port as an application's own despite one of [`MONITORING_PORT_NAME_KEYWORDS`], as in `health-api`.
+const APPLICATION_PORT_NAME_SUFFIXES: [&str; 3] = ["-api", "-ui", "-web"];
+/// Endings of the names of Services that only monitoring systems connect to.
+const MONITORING_SERVICE_NAME_SUFFIXES: [&str; 3] = ["-metrics", "-metrics-service", "-exporter"];
+
+/// The kind of client that connects to a Service port. A Service with several ports gets the first matching variant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum PortPurpose {
+    Clients,
+    Webhook,
+    AggregatedApi,
+    Monitoring,
+}
+
+/// A Service and the workloads whose pods it selects.
+#[derive(Clone, Debug)]
+pub(crate) struct Service<'a> {
+    pub(crate) object: Object<'a>,
+    /// Indices of the workloads, ascending. A Service selects several workloads if versions of an application run side
+    /// by side.
+    pub(crate) apps: Vec<usize>,
+    pub(crate) purpose: PortPurpose,
+    /// The target ports that clients use, as numbers or names.
+    pub(crate) client_ports: Vec<&'a str>,
+}
+
+impl<'a> Service<'a> {
+    /// `spec.type`: `LoadBalancer`, `NodePort` or `ClusterIP`.
+    pub(crate) fn service_type(&self) -> &'a str {
+        self.object
+            .yaml
+            .text_at("spec.type")
+            .filter(|it| matches!(*it, "LoadBalancer" | "NodePort"))
+            .unwrap_or("ClusterIP")
+    }
+
+    pub(crate) fn is_headless(&self) -> bool {
+        self.object.yaml.text_at("spec.clusterIP") == Some("None")
+    }
+
+    /// Whether one of the Service's ports has this number.
+    pub(crate) fn has_port(&self, number: &str) -> bool {
+        self.object.yaml.items_at("spec.ports").any(|port| port.text_at("port") == Some(number))
+    }
+}
+
+/// Resolves all Services that have a selector. `by_role` has the workloads of those that select pods by their role.
+pub(crate) fn resolve_services<'a>(
+    objects: &[Object<'a>],
+    apps: &mut [App<'_>],
+    lookup: &ObjectIndex<'a>,
+    by_role: &BTreeMap<ObjectId<'a>, BTreeSet<usize>>,
+) -> Vec<Service<'a>> {
+    let api_calls = ports_called_by_api_server(lookup);
+    let (mut services, labels) = (Vec::new(), WorkloadLabelIndex::new(apps));
+    for object in objects.iter().filter(|object| object.kind == Kind::Service) {
+        let selector = Selector::from_label_map(object.yaml.get("spec.selector"));
+        if selector.is_empty() || object.yaml.text_at("spec.type") == Some("ExternalName") {
+            continue;
+        }
+        let calls = api_calls.get(&(object.namespace, object.name)).map_or(&[][..], Vec::as_slice);
+        let ports = object.yaml.items_at("spec.ports").map(|port| (classify_service_port(object, port, calls), port));
+        let for_clients = ports.clone().filter(|(purpose, _)| *purpose == PortPurpose::Clients);
+        let purpose = ports.map(|(purpose, _)| purpose).min().unwrap_or(PortPurpose::Clients);
+        let mut selected: Vec<usize> = by_role.get(&object.identity()).into_iter().flatten().copied().collect();
+        let candidates = if selected.is_empty() {
+            labels.candidate_workload_indices(object.namespace, &selector)
+        } else {
+            Vec::new()
+        };
+        for index in candidates {
+            let app = &mut apps[index];
+            match app.pods_matching_selector(object.namespace, &selector) {
+                SelectedPodCount::None => continue,
+                SelectedPodCount::Some(count) if purpose == PortPurpose::Clients => {
+                    app.table.unsimulated_inputs.push(partial_pod_selection_gap(object, count))
+                }
+                SelectedPodCount::Some(_) | SelectedPodCount::All => {}
+            }
+            selected.push(index);
+        }
+        services.push(Service {
+            object: *object,
+            apps: selected,
+            purpose,
+            client_ports: for_clients.filter_map(|(_, it)| it.text_at("targetPort").or(it.text_at("port"))).collect(),
+        });
+    }
+    services
+}
+
+/// Reports as not simulated a Service that selects only `selected_pod_count` of a workload's pods, such as its leader.
+fn partial_pod_selection_gap(service: &Object<'_>, selected_pod_count: usize) -> Gap {
+    let message = format!(
+        "{} selects only {selected_pod_count} of its workload's pods, but is simulated as selecting all of them",
+        service.display_name()
+    );
+    let fix = "check that the clients tolerate a failover when a selected pod is evicted";
+    Gap::for_object(UnsimulatedPart::Field("selector"), service, message, fix)
+}
+
+/// A Service port that the API server calls.
+#[derive(Clone, Copy, Debug)]
+struct PortCalledByApiServer<'a> {
+    port: &'a str,
+    purpose: PortPurpose,
+}
+
+/// Returns the webhook and aggregated API ports that the API server calls, by Service namespace and name.
+fn ports_called_by_api_server<'a>(
+    lookup: &ObjectIndex<'a>,
+) -> BTreeMap<(&'a str, &'a str), Vec<PortCalledByApiServer<'a>>> {
+    let configurations =
+        lookup.all_of_kind("MutatingWebhookConfiguration").chain(lookup.all_of_kind("ValidatingWebhookConfiguration"));
+    let admission = configurations.flat_map(|object| object.yaml.items_at("webhooks"));
+    let conversion =
+        lookup.all_of_kind("CustomResourceDefinition").filter_map(|it| it.yaml.get("spec.conversion.webhook"));
+    let webhooks =
+        admission.chain(conversion).filter_map(|it| Some((it.get("clientConfig.service")?, PortPurpose::Webhook)));
+    let apis = lookup
+        .all_of_kind("APIService")
+        .filter_map(|it| Some((it.yaml.get("spec.service")?, PortPurpose::AggregatedApi)));
+    let mut calls: BTreeMap<_, Vec<PortCalledByApiServer<'a>>> = BTreeMap::new();
+    for (service, purpose) in webhooks.chain(apis) {
+        let key = (service.text_at("namespace").unwrap_or("default"), service.text_at("name").unwrap_or_default());
+        let port = service.text_at("port").unwrap_or(DEFAULT_SERVICE_REFERENCE_PORT);
+        calls.entry(key).or_default().push(PortCalledByApiServer { port, purpose });
+    }
+    calls
+}
+
+fn classify_service_port(service: &Object<'_>, port: YamlRef<'_>, calls: &[PortCalledByApiServer<'_>]) -> PortPurpose {
+    let number = port.text_at("port").unwrap_or_default();
+    if let Some(call) = calls.iter().find(|call| call.port == number) {
+        return call.purpose;
+    }
+    let names = [port.text_at("name"), port.text_at("targetPort")].into_iter().flatten();
+    let is_monitoring = |word: &str| word.contains("metrics") || MONITORING_PORT_NAME_KEYWORDS.contains(&word);
+    let is_monitoring_port = |name: &str| {
+        name.split('-').any(is_monitoring)
+            && !APPLICATION_PORT_NAME_SUFFIXES.iter().any(|suffix| name.ends_with(suffix))
+    };
+    if names.clone().any(is_monitoring_port)
+        || MONITORING_SERVICE_NAME_SUFFIXES.iter().any(|suffix| service.name.ends_with(suffix))
+    {
+        return PortPurpose::Monitoring;
+    }
+    // Operators often create their webhook configuration at run time, so that it is not among the manifests.
+    let is_internal = matches!(service.yaml.text_at("spec.type"), None | Some("ClusterIP"));
+    let is_named_webhook =
+        names.chain([service.name]).any(|name| name.contains("webhook") || name.contains("admission"));
+    if is_internal && is_named_webhook && WEBHOOK_PORTS.contains(&number) {
+        PortPurpose::Webhook
+    } else {
+        PortPurpose::Clients
+    }
+}

@@ -1,0 +1,294 @@
+//! Rules between pods: required pod affinity and anti-affinity, topology spread constraints and shared host ports.
+//!
+//! Label selectors are resolved to the workloads that they match. A rule that the `spread` shorthand expresses exactly is
+//! written that way. Preferred rules are approximated by the scheduler's default spreading.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::placement;
+use crate::base::CollectBTreeMap;
+use crate::config::selector::{HOSTNAME_LABEL, LabelRequirement, Operator, Selector, ZONE_LABEL};
+use crate::import::apps::label_index::WorkloadLabelIndex;
+use crate::import::apps::scheduling::inventory::NodeInventory;
+use crate::import::apps::scheduling::node_sizing::ASSUMED_POOL_ZONE_COUNT;
+use crate::import::apps::{App, WorkloadKind};
+use crate::import::objects::kinds::Kind;
+use crate::import::objects::{Labels, Object};
+use crate::import::output::gaps::{Gap, UnsimulatedPart};
+use crate::import::output::tables::{Origin, ScenarioTable, toml_array, toml_string};
+use crate::import::syntax::tree::{Location, YamlRef};
+
+const REQUIRED_AFFINITY_PATH: &str = "affinity.podAffinity.requiredDuringSchedulingIgnoredDuringExecution";
+const REQUIRED_ANTI_AFFINITY_PATH: &str = "affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution";
+const PREFERRED_ANTI_AFFINITY_PATH: &str = "affinity.podAntiAffinity.preferredDuringSchedulingIgnoredDuringExecution";
+
+/// The label that the API server puts on every Namespace.
+const NAMESPACE_NAME_LABEL: &str = "kubernetes.io/metadata.name";
+
+/// A pod affinity term or a topology spread constraint.
+struct TopologyTerm<'a> {
+    yaml: YamlRef<'a>,
+    /// Indices of the workloads whose pods the term's label selector matches.
+    matched_workloads: Vec<usize>,
+    topology_key: &'a str,
+    /// The original topology key, if it was replaced because the input does not show which nodes have that label.
+    replaced_topology_key: Option<&'a str>,
+}
+
+/// Resolves the label selectors of affinity terms and spread constraints to workloads.
+struct AffinityResolver<'r, 'a> {
+    apps: &'r [App<'a>],
+    labels: WorkloadLabelIndex<'a>,
+    /// The labels of each namespace that has workloads.
+    namespaces: BTreeMap<&'a str, Labels<'a>>,
+    inventory: &'r NodeInventory,
+}
+
+/// Returns the topology keys of a pod's required affinity terms and hard topology spread constraints.
+pub(crate) fn topology_keys<'a>(pod: YamlRef<'a>) -> impl Iterator<Item = &'a str> {
+    let terms = pod
+        .items_at(REQUIRED_AFFINITY_PATH)
+        .chain(pod.items_at(REQUIRED_ANTI_AFFINITY_PATH))
+        .chain(hard_spread_constraints(pod));
+    terms.filter_map(|term| term.text_at("topologyKey"))
+}
+
+fn hard_spread_constraints(pod: YamlRef<'_>) -> impl Iterator<Item = YamlRef<'_>> {
+    pod.items_at("topologySpreadConstraints").filter(|at| at.text_at("whenUnsatisfiable") != Some("ScheduleAnyway"))
+}
+
+/// Sets `spread`, `pod_affinity`, `pod_anti_affinity`, `topology_spread` and `host_ports` of every workload.
+pub(crate) fn add_affinity_keys<'a>(apps: &mut [App<'a>], objects: &[Object<'a>], inventory: &NodeInventory) {
+    let names = apps.iter().map(|app| app.object.namespace);
+    let mut namespaces: BTreeMap<&str, Labels<'_>> =
+        names.map(|name| (name, vec![(NAMESPACE_NAME_LABEL, name)])).collect_map();
+    for object in objects.iter().filter(|object| object.kind == Kind::Namespace) {
+        namespaces.get_mut(object.name).into_iter().for_each(|labels| labels.extend(object.labels()));
+    }
+    let resolver = AffinityResolver { apps, labels: WorkloadLabelIndex::new(apps), namespaces, inventory };
+    let tables: Vec<ScenarioTable> = (0..apps.len()).map(|index| resolver.affinity_settings_table(index)).collect();
+    for (app, table) in apps.iter_mut().zip(tables) {
+        app.table.lines.extend(table.lines);
+        app.table.unsupported_fields.extend(table.unsupported_fields);
+        app.table.unsimulated_inputs.extend(table.unsimulated_inputs);
+    }
+    add_shared_host_ports(apps);
+}
+
+impl<'a> AffinityResolver<'_, 'a> {
+    fn affinity_settings_table(&self, workload_index: usize) -> ScenarioTable {
+        let (app, mut table) = (&self.apps[workload_index], ScenarioTable::default());
+        if app.workload_kind == WorkloadKind::DaemonSet && app.pod_spec.get(REQUIRED_ANTI_AFFINITY_PATH).is_none() {
+            return table;
+        }
+        let terms =
+            |path: &str| app.pod_spec.items_at(path).map(|at| self.resolve_topology_term(app, at)).collect::<Vec<_>>();
+        let (mut affinity, mut anti) = (terms(REQUIRED_AFFINITY_PATH), terms(REQUIRED_ANTI_AFFINITY_PATH));
+        let mut spreads: Vec<TopologyTerm<'_>> =
+            hard_spread_constraints(app.pod_spec).map(|at| self.resolve_topology_term(app, at)).collect();
+        if let Some(term) = affinity.iter().find(|term| term.matched_workloads.is_empty()) {
+            let message =
+                format!("the required pod affinity of {} matches no pod in the input", app.object.display_name());
+            let gap = Gap::for_object(
+                UnsimulatedPart::Field("podAffinity"),
+                &app.object,
+                message,
+                "add the workload that it refers to",
+            );
+            table.unsimulated_inputs.push(gap.with_location(term.yaml.location()));
+            affinity.clear();
+        }
+        if let Some(term) = anti.iter().find(|term| term.matched_workloads.is_empty()) {
+            table.add_unsupported_field(
+                "podAntiAffinity",
+                "the pods that it avoids are not in the input",
+                term.yaml.location(),
+            );
+        }
+        anti.retain(|term| !term.matched_workloads.is_empty());
+        let counts_domains = spreads.iter().filter(|term| term.yaml.u64_at("minDomains") > Some(1));
+        table
+            .unsimulated_inputs
+            .extend(anti.iter().chain(counts_domains).find_map(|term| self.unknown_topology_domains_gap(app, term)));
+        let is_own = |term: &TopologyTerm<'_>| {
+            term.matched_workloads == [workload_index] && term.replaced_topology_key.is_none()
+        };
+        let on_own_host = |term: &TopologyTerm<'_>| is_own(term) && term.topology_key == HOSTNAME_LABEL;
+        if let Some(at) = anti.iter().position(on_own_host) {
+            table.add_from_input("spread", "\"one-per-host\"", anti.remove(at).yaml.location());
+        } else if let Some(at) = spreads.iter().position(|term| is_own(term) && self.is_expressible_as_spread_key(term))
+        {
+            add_topology_spread_settings(&mut table, &spreads.remove(at));
+        } else if affinity.len() == 1 && on_own_host(&affinity[0]) {
+            table.add_from_input("spread", "\"together\"", affinity.remove(0).yaml.location());
+        } else if let Some(at) = app
+            .pod_spec
+            .items_at(PREFERRED_ANTI_AFFINITY_PATH)
+            .chain(app.pod_spec.items_at("topologySpreadConstraints"))
+            .next()
+            && spreads.is_empty()
+        {
+            table.add_from_input("spread", "\"default\"", at.location());
+        }
+        self.add_affinity_terms(&mut table, "pod_affinity", &affinity);
+        self.add_affinity_terms(&mut table, "pod_anti_affinity", &anti);
+        self.add_affinity_terms(&mut table, "topology_spread", &spreads);
+        table
+    }
+
+    /// Returns a gap (unsimulated input) if the input has no Node labels and the real cluster may have fewer topology
+    /// domains for this term than the assumed nodes provide.
+    fn unknown_topology_domains_gap(&self, app: &App<'a>, term: &TopologyTerm<'a>) -> Option<Gap> {
+        let is_alone =
+            app.replicas.value < 2 && term.matched_workloads.iter().all(|index| self.apps[*index].name == app.name);
+        if self.inventory.has_real_labels
+            || app.workload_kind == WorkloadKind::DaemonSet
+            || app.replicas.value == 0
+            || is_alone
+        {
+            return None;
+        }
+        let problem = match term.replaced_topology_key {
+            Some(key) => format!("the input does not show how many `{key}` domains there are"),
+            None if term.topology_key == ZONE_LABEL && may_exclude_an_assumed_zone(app) => {
+                "the pods may run in only some zones, and the input does not show the nodes' zones".to_owned()
+            }
+            None => return None,
+        };
+        let message =
+            format!("{} may have too few topology domains for its pods: {problem}", app.object.display_name());
+        let gap = Gap::for_object(
+            UnsimulatedPart::Field("topologyKey"),
+            &app.object,
+            message,
+            "add the Node objects to the input",
+        );
+        Some(gap.with_location(term.yaml.location()))
+    }
+
+    fn is_expressible_as_spread_key(&self, term: &TopologyTerm<'_>) -> bool {
+        let is_plain = term.yaml.u64_at("minDomains").is_none_or(|domains| domains <= 1)
+            && term.yaml.text_at("nodeAffinityPolicy") != Some("Ignore");
+        is_plain
+            && (term.topology_key == HOSTNAME_LABEL || term.topology_key == ZONE_LABEL && self.inventory.all_have_zones)
+    }
+
+    fn resolve_topology_term(&self, app: &App<'a>, term_yaml: YamlRef<'a>) -> TopologyTerm<'a> {
+        let key = term_yaml.text_at("topologyKey").unwrap_or_default();
+        let (topology, unknown_key) = match key {
+            _ if key == HOSTNAME_LABEL || self.inventory.has_real_labels => (key, None),
+            _ if key.ends_with("/zone") => (ZONE_LABEL, None),
+            _ => (HOSTNAME_LABEL, Some(key)),
+        };
+        TopologyTerm {
+            yaml: term_yaml,
+            matched_workloads: self.workload_indices_matching_term(app, term_yaml),
+            topology_key: topology,
+            replaced_topology_key: unknown_key,
+        }
+    }
+
+    /// Returns the indices of the workloads that an affinity term or spread constraint matches. A term without a
+    /// selector matches no pod, and one without namespaces applies to the pod's namespace. Source: kubernetes
+    /// `core/v1`, `PodAffinityTerm`.
+    fn workload_indices_matching_term(&self, app: &App<'a>, term_yaml: YamlRef<'a>) -> Vec<usize> {
+        let Some(selector) = term_yaml.field("labelSelector").map(Selector::from_label_selector) else {
+            return Vec::new();
+        };
+        let mut names: BTreeSet<&str> = term_yaml.items_at("namespaces").filter_map(YamlRef::text).collect();
+        match term_yaml.field("namespaceSelector").map(Selector::from_label_selector) {
+            Some(wanted) => {
+                names.extend(self.namespaces.iter().filter(|(_, labels)| wanted.fits(labels)).map(|(name, _)| name));
+            }
+            None if names.is_empty() => names.extend([app.object.namespace]),
+            None => {}
+        }
+        let value =
+            |app: &App<'a>, key: &str| app.labels.iter().find(|(name, _)| *name == key).map(|(_, value)| *value);
+        // The controllers add these revision labels, so only pods of the same workload can share their value.
+        let is_same = |other: &App<'a>, key: &str| match key {
+            "pod-template-hash" | "controller-revision-hash" => Some(other.name == app.name),
+            _ => value(app, key).map(|own| value(other, key) == Some(own)),
+        };
+        let keys = |path: &'static str| term_yaml.items_at(path).filter_map(YamlRef::text);
+        let matches = |index: &usize| {
+            let other = &self.apps[*index];
+            selector.fits(&other.labels)
+                && keys("matchLabelKeys").all(|key| is_same(other, key) != Some(false))
+                && keys("mismatchLabelKeys").all(|key| is_same(other, key) != Some(true))
+        };
+        names.iter().flat_map(|name| self.labels.candidate_workload_indices(name, &selector)).filter(matches).collect()
+    }
+
+    fn add_affinity_terms(&self, table: &mut ScenarioTable, key: &str, terms: &[TopologyTerm<'_>]) {
+        let Some(first) = terms.first() else { return };
+        let inline = |term: &TopologyTerm<'_>| {
+            let apps = toml_array(term.matched_workloads.iter().map(|index| toml_string(&self.apps[*index].name)));
+            let mut text = format!("{{ apps = {apps}, topology = {}", toml_string(term.topology_key));
+            for (field, key) in [("maxSkew", "max_skew"), ("minDomains", "min_domains")] {
+                text.extend(term.yaml.u64_at(field).filter(|n| *n > 1).map(|count| format!(", {key} = {count}")));
+            }
+            for (field, key) in
+                [("nodeTaintsPolicy", "node_taints_policy"), ("nodeAffinityPolicy", "node_affinity_policy")]
+            {
+                text.extend(term.yaml.text_at(field).map(|policy| format!(", {key} = {}", toml_string(policy))));
+            }
+            text + " }"
+        };
+        let origin = terms
+            .iter()
+            .find_map(|term| term.replaced_topology_key)
+            .map_or(Origin::Taken(first.yaml.location()), |key| {
+                Origin::assumed(format!("the input has no Nodes, so each node is its own `{key}` domain"))
+            });
+        table.add_line(key, toml_array(terms.iter().map(inline)), origin);
+    }
+}
+
+/// Whether the workload's node selector and node affinity may allow fewer zones than an assumed node pool has.
+fn may_exclude_an_assumed_zone(app: &App<'_>) -> bool {
+    let mut named = BTreeSet::new();
+    for Selector { requirements: rules } in placement::workload_node_selector_terms(app) {
+        let mut tests = rules
+            .into_iter()
+            .filter(|rule| rule.key.ends_with("/zone"))
+            .map(|LabelRequirement { operator: test, .. }| test);
+        match tests.find(|test| *test != Operator::Exists) {
+            Some(Operator::In(zones)) => named.extend(zones),
+            Some(_) => return true,
+            None => return false,
+        }
+    }
+    (1..ASSUMED_POOL_ZONE_COUNT as usize).contains(&named.len())
+}
+
+fn add_topology_spread_settings(table: &mut ScenarioTable, term: &TopologyTerm<'_>) {
+    let spot = term.yaml.location();
+    table.add_from_input("spread", if term.topology_key == HOSTNAME_LABEL { "\"hosts\"" } else { "\"zones\"" }, spot);
+    table.add_from_input("max_skew", term.yaml.u64_at("maxSkew").unwrap_or(1).max(1), spot);
+    if let Some(at) = term.yaml.field("nodeTaintsPolicy").filter(|at| at.text() == Some("Honor")) {
+        table.add_from_input("node_taints_policy", "\"Honor\"", at.location());
+    }
+}
+
+/// Sets `host_ports` to the host ports that more than one workload uses. With `hostNetwork`, every container port is a
+/// host port. Source: kubernetes `pkg/apis/core/v1/defaults.go`, `defaultHostNetworkPorts`.
+fn add_shared_host_ports(apps: &mut [App<'_>]) {
+    let ports_of = |app: &App<'_>| -> BTreeMap<String, Location> {
+        let field = if app.pod_spec.is_true_at("hostNetwork") { "containerPort" } else { "hostPort" };
+        let port = |at: YamlRef<'_>| {
+            let number = at.u64_at(field).filter(|number| *number > 0)?;
+            Some((format!("{number}/{}", at.text_at("protocol").unwrap_or("TCP")), at.location()))
+        };
+        app.containers().flat_map(|container| container.items_at("ports")).filter_map(port).collect()
+    };
+    let mut users: BTreeMap<String, usize> = BTreeMap::new();
+    apps.iter().flat_map(|app| ports_of(app).into_keys()).for_each(|port| *users.entry(port).or_default() += 1);
+    for app in apps {
+        let mut ports = ports_of(app);
+        ports.retain(|port, _| users[port] > 1);
+        if let Some(spot) = ports.values().next() {
+            app.table.add_from_input("host_ports", toml_array(ports.keys().map(|port| toml_string(port))), *spot);
+        }
+    }
+}

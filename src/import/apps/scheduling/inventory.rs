@@ -1,0 +1,180 @@
+//! Collects node names, labels and taints from the input, and writes them to the scenario.
+
+use std::collections::BTreeSet;
+
+use crate::base::Version;
+use crate::config::printed::printed_key;
+use crate::config::selector::{HOSTNAME_LABEL, Selector, ZONE_LABEL};
+use crate::config::taint::{CONTROL_PLANE_TAINT_KEY, Taint, Toleration};
+use crate::import::apps::App;
+use crate::import::apps::scheduling::{affinity, placement};
+use crate::import::cluster::{Cluster, LiveNode, NodePool};
+use crate::import::output::tables::{Origin, ScenarioTable, toml_array, toml_string};
+
+/// The most control-plane nodes that a scenario can have.
+const MAX_CONTROL_PLANE_NODES: usize = 9;
+
+type Labels = [(String, String)];
+
+/// The node names, labels and taints that scheduling constraints are resolved against.
+pub(crate) struct NodeInventory {
+    /// Whether the labels come from Node objects, so that a missing label is known to be absent.
+    pub(crate) has_real_labels: bool,
+    pub(crate) all_have_zones: bool,
+    pub(crate) names: BTreeSet<String>,
+    /// Every taint that prevents pods from being scheduled on some node.
+    pub(crate) taints: BTreeSet<Taint>,
+    /// The label keys that some workload's constraints refer to. Only these labels are written to the scenario.
+    used_keys: BTreeSet<String>,
+    pools: Vec<PoolLabelsAndTaints>,
+    /// The control plane's version before the upgrade.
+    version: Version,
+}
+
+/// The labels and taints that all nodes of a node pool share.
+struct PoolLabelsAndTaints {
+    labels: Vec<(String, String)>,
+    taints: Vec<Taint>,
+}
+
+impl NodeInventory {
+    pub(crate) fn from_cluster(cluster: &Cluster, apps: &[App<'_>], version: Version) -> NodeInventory {
+        let control_plane = || cluster.control_plane_nodes.iter().take(MAX_CONTROL_PLANE_NODES);
+        let nodes = || control_plane().chain(cluster.pools.iter().flat_map(|pool| &pool.nodes));
+        let mut taints: BTreeSet<Taint> = nodes().flat_map(|node| &node.taints).cloned().collect();
+        taints.extend(cluster.pools.iter().flat_map(|pool| &pool.taints).cloned());
+        if cluster.control_plane_nodes.is_empty()
+            && cluster.control_plane.as_ref().is_some_and(|it| it.allocatable.is_none())
+        {
+            taints.insert(Taint::new(CONTROL_PLANE_TAINT_KEY, "NoSchedule"));
+        }
+        taints.retain(Taint::blocks_scheduling);
+        let mut used_keys = BTreeSet::new();
+        for app in apps {
+            used_keys.extend(
+                placement::workload_node_selector_terms(app).iter().flat_map(Selector::keys).map(str::to_owned),
+            );
+            used_keys.extend(affinity::topology_keys(app.pod_spec).map(str::to_owned));
+        }
+        NodeInventory {
+            has_real_labels: nodes().next().is_some()
+                && nodes().all(|node| node.has_node_object)
+                && cluster.pools.iter().all(|pool| !pool.nodes.is_empty()),
+            all_have_zones: nodes().all(|node| node.zone.is_some()),
+            names: nodes().map(|node| node.name.clone()).collect(),
+            taints,
+            used_keys,
+            pools: cluster
+                .pools
+                .iter()
+                .map(|it| PoolLabelsAndTaints {
+                    labels: it.labels.clone().unwrap_or_default(),
+                    taints: it.taints.clone(),
+                })
+                .collect(),
+            version,
+        }
+    }
+
+    /// Whether the input shows which nodes have the label `key`.
+    pub(crate) fn has_node_data_for_label(&self, key: &str) -> bool {
+        self.has_real_labels || self.pools.iter().any(|pool| pool.labels.iter().any(|(name, _)| name == key))
+    }
+
+    /// Whether the labels and taints of some node pool allow a pod with these node selector terms and tolerations. True
+    /// if there are no node pools, because the control-plane nodes then run the pods.
+    pub(crate) fn any_pool_admits_pod(&self, node_selector_terms: &[Selector], tolerations: &[Toleration]) -> bool {
+        let admits = |PoolLabelsAndTaints { labels, taints }: &PoolLabelsAndTaints| {
+            let labels: Vec<(&str, &str)> = labels.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
+            (node_selector_terms.is_empty() || node_selector_terms.iter().any(|term| term.fits(&labels)))
+                && taints.iter().all(|taint| taint.allows_scheduling(tolerations))
+        };
+        self.pools.is_empty() || self.pools.iter().any(admits)
+    }
+
+    /// Sets `labels`, `taints` and `nodes` in a node pool's table.
+    pub(crate) fn add_pool_labels_taints_and_nodes(&self, pool: &NodePool, table: &mut ScenarioTable) {
+        let origin = || pool.defined_at.map_or_else(|| Origin::assumed("the input has no Nodes"), Origin::Taken);
+        let labels = pool.labels.as_deref().unwrap_or_default();
+        let is_shared = |key: &str, _: &str| pool.nodes.is_empty() || key != HOSTNAME_LABEL && key != ZONE_LABEL;
+        self.used_labels_to_inline_toml(labels, is_shared)
+            .into_iter()
+            .for_each(|labels| table.add_line("labels", labels, origin()));
+        extra_taints_to_toml_array(&pool.taints, &[])
+            .into_iter()
+            .for_each(|taints| table.add_line("taints", taints, origin()));
+        if let Some(first) = pool.nodes.first() {
+            table.add_from_input(
+                "nodes",
+                toml_array(pool.nodes.iter().map(|node| self.node_to_inline_toml(node, Some(pool)))),
+                first.location,
+            );
+        }
+    }
+
+    /// Sets the names and taints of the control-plane nodes in the `[cluster]` table.
+    pub(crate) fn add_control_plane_keys(&self, cluster: &Cluster, table: &mut ScenarioTable) {
+        if cluster.control_plane.is_none() {
+            table.add_assumed("control_plane.hidden", true, "the input has no control-plane nodes");
+        }
+        let nodes = &cluster.control_plane_nodes[..cluster.control_plane_nodes.len().min(MAX_CONTROL_PLANE_NODES)];
+        let Some(first) = nodes.first() else { return };
+        let mut shared = first.taints.clone();
+        shared.retain(|taint| nodes.iter().all(|node| node.taints.contains(taint)));
+        table.add_from_input(
+            "control_plane.taints",
+            extra_taints_to_toml_array(&shared, &[]).unwrap_or_else(|| "[]".to_owned()),
+            first.location,
+        );
+        let without_shared = |node: &LiveNode| {
+            let taints = node.taints.iter().filter(|taint| !shared.contains(taint)).cloned().collect();
+            self.node_to_inline_toml(&LiveNode { taints, version: None, ..node.clone() }, None)
+        };
+        table.add_from_input("control_plane.nodes", toml_array(nodes.iter().map(without_shared)), first.location);
+    }
+
+    /// Formats a node as a TOML inline table, omitting the values that it shares with its node pool.
+    fn node_to_inline_toml(&self, node: &LiveNode, pool: Option<&NodePool>) -> String {
+        let mut parts = vec![format!("name = {}", toml_string(&node.name))];
+        parts.extend(node.zone.iter().map(|zone| format!("zone = {}", toml_string(zone))));
+        let shared = pool.and_then(|pool| pool.labels.as_deref()).unwrap_or_default();
+        let is_own = |key: &str, value: &str| match key {
+            HOSTNAME_LABEL => value != node.name,
+            ZONE_LABEL => false,
+            _ => !shared.iter().any(|(name, _)| name == key),
+        };
+        parts.extend(self.used_labels_to_inline_toml(&node.labels, is_own).map(|labels| format!("labels = {labels}")));
+        parts.extend(
+            extra_taints_to_toml_array(&node.taints, pool.map_or(&[], |pool| &pool.taints))
+                .map(|it| format!("taints = {it}")),
+        );
+        let of_pool = pool.map_or([&None; 3], |pool| [&pool.cpu, &pool.memory, &pool.max_pods]);
+        let own = [("cpu", node.cpu), ("memory", node.memory), ("max_pods", node.max_pods)];
+        for ((key, own), of_pool) in own.into_iter().zip(of_pool) {
+            let differs = |own: &u32| of_pool.as_ref().is_none_or(|known| known.value != *own);
+            parts.extend(own.filter(differs).map(|own| format!("{key} = {own}")));
+        }
+        let is_behind = |own: &Version| own.minor < self.version.minor;
+        parts.extend(node.version.filter(is_behind).map(|version| format!("version = \"{version}\"")));
+        parts.extend(node.cordoned.then(|| "cordoned = true".to_owned()));
+        parts.extend(node.do_not_disrupt.then(|| "do_not_disrupt = true".to_owned()));
+        format!("{{ {} }}", parts.join(", "))
+    }
+
+    /// Formats the labels that pass `is_wanted` and that some workload refers to as a TOML inline table.
+    fn used_labels_to_inline_toml(&self, labels: &Labels, is_wanted: impl Fn(&str, &str) -> bool) -> Option<String> {
+        let used = labels.iter().filter(|(key, value)| self.used_keys.contains(key) && is_wanted(key, value));
+        let unique: std::collections::BTreeMap<&String, &String> = used.map(|(key, value)| (key, value)).collect();
+        let pairs: Vec<String> =
+            unique.iter().map(|(key, value)| format!("{} = {}", printed_key(key), toml_string(value))).collect();
+        (!pairs.is_empty()).then(|| format!("{{ {} }}", pairs.join(", ")))
+    }
+}
+
+/// Formats the taints that block scheduling, except those in `inherited_taints`, as a TOML array.
+fn extra_taints_to_toml_array(taints: &[Taint], inherited_taints: &[Taint]) -> Option<String> {
+    let mut own =
+        taints.iter().filter(|taint| taint.blocks_scheduling() && !inherited_taints.contains(taint)).peekable();
+    own.peek()?;
+    Some(toml_array(own.map(|taint| toml_string(&taint.to_string()))))
+}

@@ -1,0 +1,12 @@
+//! Whether and where a workload's pods can run: requests, quotas, affinity, volumes and current nodes.
+
+pub(crate) mod affinity;
+pub(crate) mod inventory;
+pub(crate) mod limit_ranges;
+pub(crate) mod live;
+pub(crate) mod node_sizing;
+pub(crate) mod placement;
+pub(crate) mod pod;
+pub(crate) mod quotas;
+pub(crate) mod requests;
+pub(crate) mod volumes;

@@ -1,0 +1,157 @@
+//! Which nodes a workload's pods may run on: node selectors, required node affinity, `nodeName` and tolerations.
+
+use crate::config::selector::{HOSTNAME_LABEL, LabelRequirement, NODE_NAME_FIELD, Operator, Selector};
+use crate::config::taint::{Taint, Toleration};
+use crate::import::apps::scheduling::inventory::NodeInventory;
+use crate::import::apps::{App, WorkloadKind};
+use crate::import::objects::kinds::Kind;
+use crate::import::output::gaps::{Gap, UnsimulatedPart};
+use crate::import::output::tables::{toml_array, toml_string};
+use crate::import::syntax::tree::YamlRef;
+
+const NODE_AFFINITY_TERMS_PATH: &str =
+    "affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms";
+
+/// Sets the workload's `node_selector`, `tolerations` and `preempts` scenario keys from its pod spec.
+pub(crate) fn add_placement_keys(app: &mut App<'_>, inventory: &NodeInventory) {
+    // A live Pod has a `nodeName` because it is scheduled, not because it is pinned.
+    let pinned = app.pod_spec.field("nodeName").filter(|at| app.object.kind != Kind::Pod && at.text() != Some(""));
+    let tolerations = effective_tolerations(app, pinned.is_some());
+    add_node_selector_key(app, pinned, &tolerations, inventory);
+    let spot = pinned.or(app.pod_spec.field("tolerations")).unwrap_or(app.pod_spec).location();
+    if app.table.has_key("addon") && tolerations.iter().any(|it| it.key.is_none()) {
+        app.table.add_from_input("tolerate_all", true, spot);
+    } else if tolerations_have_effect(&tolerations, app.workload_kind, inventory) {
+        app.table.add_from_input(
+            "tolerations",
+            toml_array(tolerations.iter().map(|it| toml_string(&it.to_string()))),
+            spot,
+        );
+    }
+    if let Some(at) = app.pod_spec.field("preemptionPolicy").filter(|at| at.text() == Some("Never")) {
+        app.table.add_from_input("preempts", false, at.location());
+    }
+}
+
+/// Combines `nodeSelector` and required node affinity into selectors of which a node must match one. Empty if every
+/// node matches.
+pub(crate) fn node_selector_terms(pod: YamlRef<'_>) -> Vec<Selector> {
+    let labels = Selector::from_label_map(pod.field("nodeSelector"));
+    let term = |term: YamlRef<'_>| {
+        let mut selector = labels.clone();
+        selector.add_match_expressions(term.items_at("matchExpressions").chain(term.items_at("matchFields")));
+        selector
+    };
+    let mut terms: Vec<Selector> = pod.items_at(NODE_AFFINITY_TERMS_PATH).map(term).collect();
+    if terms.is_empty() && !labels.is_empty() {
+        terms.push(labels);
+    }
+    terms
+}
+
+/// Returns a workload's node selector terms, without the node name that the DaemonSet controller adds to each live pod.
+pub(crate) fn workload_node_selector_terms(app: &App<'_>) -> Vec<Selector> {
+    let is_daemon_pod = app.object.kind == Kind::Pod && app.workload_kind == WorkloadKind::DaemonSet;
+    node_selector_terms(app.pod_spec)
+        .into_iter()
+        .map(|term| term.without_keys(|key| is_daemon_pod && key == NODE_NAME_FIELD))
+        .collect()
+}
+
+/// Whether the key is an OS or architecture label. Selectors on those rarely exclude a node.
+fn is_os_or_arch_label(key: &str) -> bool {
+    matches!(key, "kubernetes.io/os" | "kubernetes.io/arch" | "beta.kubernetes.io/os" | "beta.kubernetes.io/arch")
+}
+
+fn add_node_selector_key(
+    app: &mut App<'_>,
+    pinned_node_name: Option<YamlRef<'_>>,
+    tolerations: &[Toleration],
+    inventory: &NodeInventory,
+) {
+    let mut terms = workload_node_selector_terms(app);
+    if let Some(name) = pinned_node_name.and_then(YamlRef::text) {
+        terms = vec![Selector {
+            requirements: vec![LabelRequirement {
+                key: NODE_NAME_FIELD.to_owned(),
+                operator: Operator::In(vec![name.to_owned()]),
+            }],
+        }];
+    }
+    let spot = pinned_node_name
+        .or(app.pod_spec.field("nodeSelector"))
+        .or(app.pod_spec.get(NODE_AFFINITY_TERMS_PATH))
+        .unwrap_or(app.pod_spec)
+        .location();
+    let unknown = terms
+        .iter()
+        .flat_map(Selector::keys)
+        .find(|key| !inventory.has_node_data_for_label(key) && !is_os_or_arch_label(key))
+        .map(str::to_owned);
+    let names_nodes = |rule: &LabelRequirement| {
+        matches!(rule.operator, Operator::In(_)) && [HOSTNAME_LABEL, NODE_NAME_FIELD].contains(&rule.key.as_str())
+    };
+    let is_pinned_to_unknown =
+        !inventory.has_real_labels && terms.iter().flat_map(|term| &term.requirements).any(names_nodes);
+    let mut terms: Vec<Selector> =
+        terms.into_iter().map(|term| term.without_keys(|key| !inventory.has_node_data_for_label(key))).collect();
+    if terms.iter().any(Selector::is_empty) {
+        terms.clear();
+    }
+    let value = toml_array(terms.iter().map(|term| toml_string(&term.to_string())));
+    if is_pinned_to_unknown || !inventory.has_real_labels && !inventory.any_pool_admits_pod(&terms, tolerations) {
+        let problem = match is_pinned_to_unknown {
+            true => "its pods are pinned to nodes that are not in the input, so an evicted pod may stay Pending",
+            false => "no node pool in the input matches the pods' node selector and tolerations",
+        };
+        // A drain does not move a DaemonSet's pods, so their placement cannot block it.
+        if app.workload_kind == WorkloadKind::DaemonSet {
+            app.table.add_unsupported_field("nodeSelector, affinity, tolerations", problem, spot);
+        } else {
+            let message = format!("{} is simulated as fitting any node: {problem}", app.object.display_name());
+            let gap = Gap::for_object(
+                UnsimulatedPart::Field("nodeSelector"),
+                &app.object,
+                message,
+                "add the Node objects to the input",
+            );
+            app.table.unsimulated_inputs.push(gap.with_location(spot));
+        }
+    } else if let Some(key) = unknown {
+        app.table.add_assumed(
+            "node_selector",
+            value,
+            format!("the input has no Nodes, so the selector on `{key}` is ignored"),
+        );
+    } else if !terms.is_empty() {
+        app.table.add_from_input("node_selector", value, spot);
+    }
+}
+
+/// Returns the pods' tolerations, except `NoExecute` ones with `tolerationSeconds`. A pod with `nodeName` bypasses the
+/// scheduler, so it tolerates every `NoSchedule` taint.
+fn effective_tolerations(app: &App<'_>, is_pinned: bool) -> Vec<Toleration> {
+    let text = |at: YamlRef<'_>, key: &str| at.text_at(key).filter(|text| !text.is_empty()).map(str::to_owned);
+    let is_temporary =
+        |at: &YamlRef<'_>| at.field("tolerationSeconds").is_some() && at.text_at("effect") == Some("NoExecute");
+    let toleration = |at: YamlRef<'_>| {
+        let value = (at.text_at("operator") != Some("Exists")).then(|| text(at, "value").unwrap_or_default());
+        Toleration { key: text(at, "key"), value, effect: text(at, "effect") }
+    };
+    let mut all: Vec<Toleration> =
+        app.pod_spec.items_at("tolerations").filter(|at| !is_temporary(at)).map(toleration).collect();
+    all.extend(is_pinned.then(|| Toleration { key: None, value: None, effect: Some("NoSchedule".to_owned()) }));
+    all
+}
+
+/// Whether the tolerations match a taint in this cluster or a node condition taint. DaemonSets tolerate condition
+/// taints anyway.
+fn tolerations_have_effect(tolerations: &[Toleration], kind: WorkloadKind, inventory: &NodeInventory) -> bool {
+    let conditions = [
+        Taint::new("node.kubernetes.io/unschedulable", "NoSchedule"),
+        Taint::new("node.kubernetes.io/not-ready", "NoSchedule"),
+        Taint::new("node.kubernetes.io/unreachable", "NoExecute"),
+    ];
+    let mut taints = inventory.taints.iter().chain(conditions.iter().filter(|_| kind != WorkloadKind::DaemonSet));
+    taints.any(|taint| taint.allows_scheduling(tolerations))
+}

@@ -1,0 +1,81 @@
+//! Imports a pod's resource requests, host networking and priority.
+
+use super::requests;
+use crate::import::apps::lifecycle::mesh;
+use crate::import::apps::{App, WorkloadKind};
+use crate::import::objects::Object;
+use crate::import::objects::kinds::Kind;
+use crate::import::objects::lookup::ObjectIndex;
+use crate::import::syntax::tree::{Location, YamlRef};
+
+/// Sets the workload's scenario keys that depend only on the pod spec: requests, host networking and priority.
+pub(crate) fn add_pod_spec_keys(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
+    requests::add_resource_request_keys(app, lookup);
+    add_host_network_keys(app);
+    add_priority_keys(app, lookup);
+    let own = || app.containers().filter(|container| !mesh::is_mesh_proxy(container));
+    let others = own().count().saturating_sub(1);
+    if let Some(second) = own().nth(1).filter(|_| app.workload_kind != WorkloadKind::DaemonSet) {
+        let reason = format!(
+            "each pod is simulated as one process; its other containers ({others}) stop with the one that serves"
+        );
+        app.table.add_unsupported_field("containers", reason, second.location());
+    }
+}
+
+fn add_host_network_keys(app: &mut App<'_>) {
+    if let Some(at) = app.pod_spec.get("hostNetwork").filter(|at| at.as_bool() == Some(true)) {
+        app.table.add_from_input("host_network", true, at.location());
+        return;
+    }
+    let ports = app.containers().flat_map(|container| container.items_at("ports"));
+    let port =
+        ports.filter_map(|port| port.field("hostPort")).find(|port| port.as_int().is_some_and(|number| number > 0));
+    if let Some(at) = port {
+        app.table.add_from_input("host_port", true, at.location());
+    }
+}
+
+/// Sets the pods' priority and preemption policy. Source of the system classes: kubernetes
+/// `pkg/apis/scheduling/types.go`.
+fn add_priority_keys(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
+    let classes = || lookup.all_of_kind("PriorityClass").filter(|object| object.kind == Kind::PriorityClass);
+    let value = |class: &Object<'_>| class.yaml.get("value").and_then(YamlRef::as_int).unwrap_or(0);
+    let put = |app: &mut App<'_>, value: i64, spot: Location| match u32::try_from(value) {
+        Ok(0) => {}
+        Ok(value) => app.table.add_from_input("priority", value.min(2_000_001_000), spot),
+        Err(_) => app.table.add_unsupported_field(
+            "priorityClassName",
+            "negative priorities are not supported, so the pods get priority 0",
+            spot,
+        ),
+    };
+    // Admission copies the PriorityClass's `preemptionPolicy` to a pod that sets none.
+    let named = app.pod_spec.text_at("priorityClassName").filter(|name| !name.is_empty());
+    let class = classes().find(|class| named.map_or(class.yaml.is_true_at("globalDefault"), |name| class.name == name));
+    let policy = class
+        .and_then(|it| it.yaml.field("preemptionPolicy"))
+        .filter(|_| app.pod_spec.field("preemptionPolicy").is_none());
+    if let Some(at) = policy.filter(|at| at.text() == Some("Never")) {
+        app.table.add_from_input("preempts", false, at.location());
+    }
+    let Some(at) = app.pod_spec.get("priorityClassName").filter(|at| at.text() != Some("")) else {
+        if let Some(class) = class {
+            put(app, value(&class), class.yaml.location());
+        }
+        return;
+    };
+    match at.text() {
+        Some("system-cluster-critical") => app.table.add_from_input("critical", true, at.location()),
+        Some("system-node-critical") => app.table.add_from_input("priority", 2_000_001_000, at.location()),
+        Some(_) => match class {
+            Some(class) => put(app, value(&class), at.location()),
+            None => app.table.add_unsupported_field(
+                "priorityClassName",
+                "the PriorityClass is not in the input, so the pods get priority 0",
+                at.location(),
+            ),
+        },
+        None => {}
+    }
+}

@@ -1,0 +1,163 @@
+//! Imports the admission rules that reject new pods: ResourceQuotas, and LimitRanges that a pod template violates.
+
+use super::limit_ranges;
+use crate::import::apps::App;
+use crate::import::apps::label_index::WorkloadLabelIndex;
+use crate::import::objects::Object;
+use crate::import::objects::kinds::Kind;
+use crate::import::output::gaps::{Gap, UnsimulatedPart};
+use crate::import::output::tables::{ScenarioTable, toml_string};
+use crate::import::syntax::quantity::{parse_mebibytes, parse_millicores};
+use crate::import::syntax::tree::YamlRef;
+
+/// The resource that a ResourceQuota's hard limit applies to.
+#[derive(Clone, Copy, Debug)]
+enum QuotaResource {
+    Pods,
+    /// The containers' requests for `cpu` or `memory`.
+    Requests(&'static str),
+    /// The containers' limits for `cpu` or `memory`.
+    Limits(&'static str),
+}
+
+impl QuotaResource {
+    /// Parses a key of `spec.hard`. Source: kubernetes `pkg/quota/v1/evaluator/core/pods.go`, `podResources`.
+    fn from_key(key: &str) -> Option<QuotaResource> {
+        match key {
+            "pods" | "count/pods" => Some(QuotaResource::Pods),
+            "cpu" | "requests.cpu" => Some(QuotaResource::Requests("cpu")),
+            "memory" | "requests.memory" => Some(QuotaResource::Requests("memory")),
+            "limits.cpu" => Some(QuotaResource::Limits("cpu")),
+            "limits.memory" => Some(QuotaResource::Limits("memory")),
+            _ => None,
+        }
+    }
+
+    /// Parses a quantity into pods, millicores or MiB.
+    fn parse_amount(self, yaml: YamlRef<'_>) -> Option<u64> {
+        match self {
+            // A count may have a suffix, such as `5k`. Parsing it as a CPU quantity gives it in thousandths.
+            QuotaResource::Pods => yaml
+                .as_int()
+                .and_then(|count| u64::try_from(count).ok())
+                .or_else(|| yaml.text().and_then(parse_millicores).map(|thousandths| u64::from(thousandths) / 1000)),
+            QuotaResource::Requests("cpu") | QuotaResource::Limits("cpu") => {
+                yaml.text().and_then(parse_millicores).map(u64::from)
+            }
+            QuotaResource::Requests(_) | QuotaResource::Limits(_) => {
+                yaml.text().and_then(parse_mebibytes).map(u64::from)
+            }
+        }
+    }
+
+    /// Returns how much of the quota one new pod uses. `None` if a container does not declare the resource, which a
+    /// quota rejects. Source: kubernetes `pkg/quota/v1/evaluator/core/pods.go`, `Constraints`.
+    fn usage_per_pod(self, app: &App<'_>, ranges: &[&Object<'_>]) -> Option<u64> {
+        let containers =
+            |resource| app.containers().map(move |it| limit_ranges::with_limit_range_defaults(it, resource, ranges));
+        match self {
+            QuotaResource::Pods => Some(1),
+            QuotaResource::Requests(resource) => {
+                let row = app.table.lines.iter().find(|row| row.key == resource);
+                let is_declared =
+                    app.pod_spec.field("resources").is_some() || containers(resource).all(|it| it.request.is_some());
+                is_declared.then(|| row.and_then(|row| row.value.parse().ok()).unwrap_or(0))
+            }
+            QuotaResource::Limits(resource) => {
+                let of_pod =
+                    app.pod_spec.get("resources.limits").and_then(|limits| self.parse_amount(limits.field(resource)?));
+                of_pod.or_else(|| containers(resource).map(|it| it.limit.map(u64::from)).sum())
+            }
+        }
+    }
+}
+
+/// The `[[resource_quota]]` tables, each with its namespace, sorted by namespace.
+pub(crate) fn quota_tables_by_namespace<'a>(
+    objects: &[Object<'a>],
+    apps: &[App<'_>],
+    gaps: &mut Vec<Gap>,
+) -> Vec<(&'a str, ScenarioTable)> {
+    let (mut tables, labels) = (Vec::new(), WorkloadLabelIndex::new(apps));
+    // Objects are sorted by namespace.
+    for objects in objects.chunk_by(|one, other| one.namespace == other.namespace) {
+        let of_kind = |kind: Kind| objects.iter().filter(move |object| object.kind == kind);
+        let Some(first) = of_kind(Kind::Quota).chain(of_kind(Kind::LimitRange)).next() else { continue };
+        let apps: Vec<&App<'_>> =
+            labels.workload_indices_in_namespace(first.namespace).iter().map(|index| &apps[*index]).collect();
+        let namespace = NamespaceWorkloadsAndLimits { apps, limit_ranges: of_kind(Kind::LimitRange).collect() };
+        let mut own: Vec<ScenarioTable> =
+            namespace.limit_ranges.iter().filter_map(|range| namespace.limit_range_as_quota_table(range)).collect();
+        of_kind(Kind::Quota).for_each(|quota| own.extend(namespace.resource_quota_tables(quota, gaps)));
+        tables.extend(own.into_iter().map(|table| (first.namespace, table)));
+    }
+    tables
+}
+
+/// The workloads and LimitRanges of one namespace.
+struct NamespaceWorkloadsAndLimits<'n, 'a> {
+    apps: Vec<&'n App<'a>>,
+    limit_ranges: Vec<&'n Object<'a>>,
+}
+
+impl NamespaceWorkloadsAndLimits<'_, '_> {
+    /// Models a LimitRange as a quota of zero for the workloads whose new pods it rejects.
+    fn limit_range_as_quota_table(&self, limit_range: &Object<'_>) -> Option<ScenarioTable> {
+        let rejected = self
+            .apps
+            .iter()
+            .filter(|app| limit_ranges::limit_range_rejects_pod(limit_range, &self.limit_ranges, app.pod_spec));
+        let name = format!("{}/{}", limit_range.namespace, limit_range.name);
+        let mut table = build_quota_table(limit_range, &name, 0, rejected.map(|app| (*app, 1)))?;
+        table.add_from_input("kind", "\"LimitRange\"", limit_range.yaml.location());
+        Some(table)
+    }
+
+    fn resource_quota_tables(&self, quota: &Object<'_>, gaps: &mut Vec<Gap>) -> Vec<ScenarioTable> {
+        let mut tables = Vec::new();
+        let is_scoped =
+            quota.yaml.items_at("spec.scopes").next().is_some() || quota.yaml.get("spec.scopeSelector").is_some();
+        for (key, at) in quota.yaml.get("spec.hard").into_iter().flat_map(YamlRef::map_entries) {
+            let Some((counted, hard)) = QuotaResource::from_key(key).and_then(|it| Some((it, it.parse_amount(at)?)))
+            else {
+                continue;
+            };
+            let used = quota.yaml.get("status.used").and_then(|used| counted.parse_amount(used.field(key)?));
+            if !is_scoped {
+                // A pod that does not declare the resource is rejected, so model it as exceeding the quota by itself.
+                let per_pod = self
+                    .apps
+                    .iter()
+                    .map(|app| (*app, counted.usage_per_pod(app, &self.limit_ranges).unwrap_or(hard + 1)));
+                tables.extend(build_quota_table(
+                    quota,
+                    &format!("{}/{} ({key})", quota.namespace, quota.name),
+                    hard,
+                    per_pod,
+                ));
+            } else if hard > 0 && used.is_some_and(|used| used >= hard) {
+                let message = format!("{} is used up, and quotas with scopes are not simulated", quota.display_name());
+                let fix = "raise the quota, so that a replacement pod fits while the evicted pod terminates";
+                gaps.push(
+                    Gap::for_object(UnsimulatedPart::Field("scopes"), quota, message, fix).with_location(at.location()),
+                );
+            }
+        }
+        tables
+    }
+}
+
+/// A `[[resource_quota]]` table, unless it would apply to no workload.
+fn build_quota_table<'n>(
+    object: &Object<'_>,
+    name: &str,
+    hard_limit: u64,
+    usage_per_pod: impl Iterator<Item = (&'n App<'n>, u64)>,
+) -> Option<ScenarioTable> {
+    let usage_per_pod: Vec<String> = usage_per_pod.map(|(app, amount)| format!("{} = {amount}", app.name)).collect();
+    let (mut table, spot) = (ScenarioTable::new("[[resource_quota]]"), object.yaml.location());
+    table.add_from_input("name", toml_string(name), spot);
+    table.add_from_input("hard", hard_limit, spot);
+    table.add_from_input("per_pod", format!("{{ {} }}", usage_per_pod.join(", ")), spot);
+    (!usage_per_pod.is_empty()).then_some(table)
+}

@@ -1,0 +1,165 @@
+//! Persistent volumes, and the nodes to which they restrict a workload's pods.
+
+use std::collections::BTreeSet;
+
+use crate::import::apps::{App, WorkloadKind};
+use crate::import::objects::Object;
+use crate::import::objects::lookup::ObjectIndex;
+use crate::import::output::tables::Sourced;
+use crate::import::syntax::tree::YamlRef;
+
+const DEFAULT_CLASS_ANNOTATIONS: [&str; 2] =
+    ["storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class"];
+/// Parts of the names of provisioners and classes whose volumes stay on one node. Sources: Kubernetes documentation,
+/// "Local" volumes; Rancher's local-path-provisioner; OpenEBS; TopoLVM.
+const NODE_LOCAL_PROVISIONERS: [&str; 7] =
+    ["no-provisioner", "local-path", "local-storage", "openebs.io/local", "topolvm", "hostpath", "local.csi"];
+/// Parts of the names of provisioners and classes whose file systems any node can mount.
+const SHARED_FS_PROVISIONERS: [&str; 8] =
+    ["efs.csi", "efs-", "filestore", "azure-file", "azurefile", "file.csi.azure", "nfs", "cephfs"];
+/// In-tree volume sources that are zonal even without a node affinity.
+const ZONAL_DISK_VOLUME_SOURCES: [&str; 3] = ["awsElasticBlockStore", "gcePersistentDisk", "azureDisk"];
+
+/// Where a claim's pod can run, from the least to the most restrictive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum VolumePlacement {
+    /// The pod can run on any node, without waiting for the volume to detach.
+    Anywhere,
+    /// The pod can run on any node, once the volume is detached from the previous node.
+    AnywhereAfterDetach,
+    SameZone,
+    SameNode,
+}
+
+/// Sets the workload's `volume` and `local_data` scenario keys from its pod's volumes.
+pub(crate) fn add_volume_keys(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
+    if app.workload_kind == WorkloadKind::DaemonSet {
+        return;
+    }
+    if let Some(Sourced { value, origin }) =
+        placements_of_claims(app, lookup).into_iter().max_by_key(|binding| binding.value)
+    {
+        let volume = match value {
+            VolumePlacement::SameNode => "{ binds = \"node\" }",
+            VolumePlacement::SameZone => "{}",
+            VolumePlacement::AnywhereAfterDetach if all_nodes_in_one_zone(lookup) => "{}",
+            VolumePlacement::AnywhereAfterDetach => {
+                let reason = "the time to detach and attach a volume that is not tied to a zone is not simulated";
+                app.table.add_unsupported_field("PersistentVolume", reason, app.object.yaml.location());
+                "\"none\""
+            }
+            VolumePlacement::Anywhere => "\"none\"",
+        };
+        app.table.add_line("volume", volume, origin);
+    }
+    if let Some(at) = app.pod_spec.items_at("volumes").find(|volume| volume.node.child("emptyDir").is_some()) {
+        app.table.add_from_input("local_data", true, at.location());
+    }
+    if let Some(at) = app.pod_spec.items_at("volumes").find(|volume| volume.field("hostPath").is_some()) {
+        app.table.add_unsupported_field(
+            "hostPath",
+            "data in a hostPath volume stays on the old node when the pod is rescheduled",
+            at.location(),
+        );
+    }
+}
+
+/// Returns the placement restriction of each of the workload's PersistentVolumeClaims.
+fn placements_of_claims(app: &App<'_>, lookup: &ObjectIndex<'_>) -> Vec<Sourced<VolumePlacement>> {
+    let claim = |name: &str| lookup.get("PersistentVolumeClaim", app.object.namespace, name);
+    let mut found = Vec::new();
+    for template in app.object.yaml.items_at("spec.volumeClaimTemplates") {
+        // The claims that a live StatefulSet has created show their actual volumes.
+        let prefix = format!("{}-{}", template.text_at("metadata.name").unwrap_or_default(), app.object.name);
+        let created = (0..app.replicas.value).map_while(|ordinal| claim(&format!("{prefix}-{ordinal}")));
+        let strictest = created.map(|claim| placement_of_claim(claim.yaml, lookup)).max_by_key(|binding| binding.value);
+        found.push(strictest.unwrap_or_else(|| placement_of_claim(template, lookup)));
+    }
+    for name in app.pod_spec.items_at("volumes").filter_map(|volume| volume.text_at("persistentVolumeClaim.claimName"))
+    {
+        let missing = || {
+            Sourced::assumed(VolumePlacement::SameZone, "zonal disk (the PersistentVolumeClaim is not in the input)")
+        };
+        found.push(claim(name).map_or_else(missing, |claim| placement_of_claim(claim.yaml, lookup)));
+    }
+    found
+}
+
+fn placement_of_claim(claim: YamlRef<'_>, lookup: &ObjectIndex<'_>) -> Sourced<VolumePlacement> {
+    let is_many = |mode: YamlRef<'_>| matches!(mode.text(), Some("ReadWriteMany" | "ReadOnlyMany"));
+    let is_shared = claim.items_at("spec.accessModes").any(is_many);
+    if let Some(volume) =
+        claim.text_at("spec.volumeName").and_then(|name| lookup.get_cluster_scoped("PersistentVolume", name))
+    {
+        return Sourced::from_input(placement_of_bound_volume(&volume, is_shared), volume.yaml.location());
+    }
+    let (name, class) = storage_class_of(claim, lookup);
+    let provisioner = class.and_then(|class| class.yaml.field("provisioner"));
+    let text = provisioner.and_then(YamlRef::text).or(name).unwrap_or_default();
+    let binding = match text {
+        _ if contains_any(text, &NODE_LOCAL_PROVISIONERS) => VolumePlacement::SameNode,
+        _ if is_shared => return Sourced::from_input(VolumePlacement::Anywhere, claim.location()),
+        _ if contains_any(text, &SHARED_FS_PROVISIONERS) => VolumePlacement::Anywhere,
+        _ => VolumePlacement::SameZone,
+    };
+    match provisioner {
+        Some(at) => Sourced::from_input(binding, at.location()),
+        None if binding == VolumePlacement::SameZone => Sourced::assumed(
+            binding,
+            "each pod has a zonal disk with default timings (the StorageClass is not in the input)",
+        ),
+        None => Sourced::assumed(binding, "based on the name of the StorageClass, which is not in the input"),
+    }
+}
+
+/// The name of the StorageClass that a claim asks for, and that class or the default one if it is in the input.
+pub(crate) fn storage_class_of<'c, 'a>(
+    claim: YamlRef<'c>,
+    lookup: &ObjectIndex<'a>,
+) -> (Option<&'c str>, Option<Object<'a>>) {
+    let annotated = || claim.get("metadata.annotations")?.field("volume.beta.kubernetes.io/storage-class")?.text();
+    let name = annotated().or(claim.text_at("spec.storageClassName"));
+    let class = match name {
+        Some(name) => lookup.get_cluster_scoped("StorageClass", name),
+        None => lookup.find_default_class_object("StorageClass", &DEFAULT_CLASS_ANNOTATIONS),
+    };
+    (name, class)
+}
+
+/// Classifies a bound PersistentVolume. The scheduler follows its node affinity and zone labels, whatever its access
+/// mode.
+fn placement_of_bound_volume(volume: &Object<'_>, is_shared: bool) -> VolumePlacement {
+    let terms = volume.yaml.items_at("spec.nodeAffinity.required.nodeSelectorTerms");
+    let rules = terms.flat_map(|term| term.items_at("matchExpressions").chain(term.items_at("matchFields")));
+    let keys: Vec<&str> = rules.filter_map(|rule| rule.text_at("key")).collect();
+    let is_source = |source: &str| volume.yaml.field("spec").is_some_and(|spec| spec.field(source).is_some());
+    let is_attached = ["csi", "rbd", "iscsi", "fc"].into_iter().any(is_source)
+        && !contains_any(volume.yaml.text_at("spec.csi.driver").unwrap_or_default(), &SHARED_FS_PROVISIONERS);
+    if is_source("local") || keys.iter().any(|key| !is_zone_label(key) && !key.ends_with("region")) {
+        VolumePlacement::SameNode
+    } else if keys.iter().any(|key| is_zone_label(key))
+        || volume.labels().iter().any(|(key, _)| is_zone_label(key))
+        || ZONAL_DISK_VOLUME_SOURCES.into_iter().any(is_source)
+    {
+        VolumePlacement::SameZone
+    } else if is_attached && !is_shared {
+        VolumePlacement::AnywhereAfterDetach
+    } else {
+        VolumePlacement::Anywhere
+    }
+}
+
+/// Whether all Nodes are in one zone, so that a zonal volume can move to any node.
+fn all_nodes_in_one_zone(lookup: &ObjectIndex<'_>) -> bool {
+    let zone =
+        |node: Object<'_>| node.labels().iter().find(|(key, _)| is_zone_label(key)).map(|(_, zone)| zone.to_string());
+    lookup.all_of_kind("Node").map(zone).collect::<BTreeSet<_>>().len() == 1
+}
+
+fn is_zone_label(key: &str) -> bool {
+    key.ends_with("/zone")
+}
+
+fn contains_any(text: &str, parts: &[&str]) -> bool {
+    parts.iter().any(|part| text.contains(part))
+}

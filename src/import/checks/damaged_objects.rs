@@ -1,0 +1,234 @@
+//! Finds objects that are valid YAML but truncated or misidentified. Ignoring one could hide the object that blocks an
+//! upgrade, so each is an error.
+
+use std::collections::BTreeSet;
+
+use super::values;
+use crate::base::DynSort;
+use crate::import::message::{Message, code};
+use crate::import::objects::kinds::Kind;
+use crate::import::objects::{FlattenedObjects, Object, is_workload_kind};
+use crate::import::sources::kustomize::KustomizeRole;
+use crate::import::sources::read::Files;
+use crate::import::syntax::sniff::is_truncated_manifest_header;
+use crate::import::syntax::tree::{YamlRef, YamlValue};
+use crate::import::syntax::unrendered;
+
+/// Built-in kinds that affect an upgrade, each with its current `apiVersion`.
+const CORE_KINDS: [(&str, &str); 11] = [
+    ("Deployment", "apps/v1"),
+    ("StatefulSet", "apps/v1"),
+    ("DaemonSet", "apps/v1"),
+    ("ReplicaSet", "apps/v1"),
+    ("Job", "batch/v1"),
+    ("Pod", "v1"),
+    ("Service", "v1"),
+    ("Node", "v1"),
+    ("Ingress", "networking.k8s.io/v1"),
+    ("PodDisruptionBudget", "policy/v1"),
+    ("HorizontalPodAutoscaler", "autoscaling/v2"),
+];
+
+/// The kinds of the API groups `apps` and `policy` that are not in [`CORE_KINDS`].
+const OTHER_APPS_AND_POLICY_KINDS: [&str; 3] = ["ControllerRevision", "PodSecurityPolicy", "Eviction"];
+
+const MISSING_FIELD_HELP_TEXT: &str = "add the missing field, or restore the file if it is truncated";
+
+/// Reports the documents of one file that have a missing or wrong `apiVersion`, `kind` or name.
+pub(crate) fn check_api_version_kind_and_name(file: &FlattenedObjects<'_>, files: &Files) -> Vec<Message> {
+    let has_objects = !file.objects.is_empty();
+    let fragments = file.untyped_documents.iter().filter_map(|at| {
+        let text = truncated_document_problem(*at, has_objects)?;
+        let help = "every object needs `apiVersion`, `kind` and `metadata` once, spelled in this case; check for a \
+                    truncated file or a misplaced `---`";
+        Some((*at, Message::error(code::DAMAGED, files.format_location(*at), text).with_help(help)))
+    });
+    let objects = file.objects.iter().filter_map(|object| {
+        let place = || files.format_location(object.yaml);
+        if is_nameless(object) {
+            let text = format!("this `{}` object has no `metadata.name`", object.kind_name);
+            return Some((
+                object.yaml,
+                Message::error(code::DAMAGED, place(), text).with_help(MISSING_FIELD_HELP_TEXT),
+            ));
+        }
+        let help = suggest_api_version_or_kind_fix(object)?;
+        let text = format!("Kubernetes has no kind `{}` in `{}`", object.kind_name, object.api_version);
+        Some((object.yaml, Message::error(code::DAMAGED, place(), text).with_help(help)))
+    });
+    let mut errors: Vec<(YamlRef<'_>, Message)> = fragments.chain(objects).collect();
+    errors.dyn_sort_by_key(|(at, _)| at.location());
+    errors.into_iter().map(|(_, error)| error).collect()
+}
+
+/// Describes what is wrong with a document that is not a Kubernetes object, if it looks like a truncated one.
+fn truncated_document_problem(yaml: YamlRef<'_>, file_has_objects: bool) -> Option<&'static str> {
+    if let Some(text) = yaml.text() {
+        let is_header = is_truncated_manifest_header(text) || text.contains("apiVersion");
+        return is_header.then_some("this document is plain text, not a Kubernetes object");
+    }
+    let has = |wanted: &str| yaml.map_entries().any(|(key, _)| key.eq_ignore_ascii_case(wanted));
+    let has_body = has("metadata") || has("spec") || has("items");
+    let is_alone = yaml.map_entries().count() == 1;
+    // Other tools use these keys too, as in Grafana's `apiVersion: 1` and Drone's `kind: pipeline`.
+    let has_api = yaml.node.child("apiVersion").is_some_and(|api| !api.text().is_some_and(starts_with_digit));
+    let has_kind = yaml.node.child("kind").is_some_and(|kind| !kind.text().is_some_and(starts_with_lowercase));
+    if has_api && (has_body || is_alone || has("kind")) {
+        let lacks_kind = yaml.field("kind").is_none();
+        Some(if lacks_kind { "this object has no `kind`" } else { "this object has an invalid `apiVersion` or `kind`" })
+    } else if has_kind && (has_body || is_alone || has("apiVersion")) {
+        Some("this object has no `apiVersion`")
+    } else {
+        let is_part = |(key, _): (&str, YamlRef<'_>)| key == "metadata" || values::is_type_checked_field(key);
+        let is_headless = yaml.get("metadata.name").is_some() && has("spec");
+        (is_headless || file_has_objects && yaml.map_entries().any(is_part))
+            .then_some("this document has fields of a Kubernetes object, but no `apiVersion` or `kind`")
+    }
+}
+
+fn starts_with_digit(text: &str) -> bool {
+    text.starts_with(|c: char| c.is_ascii_digit())
+}
+
+fn starts_with_lowercase(text: &str) -> bool {
+    text.starts_with(char::is_lowercase)
+}
+
+/// Whether an object lacks a name that it needs. Configuration files such as a kubeconfig have none.
+fn is_nameless(object: &Object<'_>) -> bool {
+    if !object.name.is_empty() || object.yaml.get("metadata.generateName").is_some() {
+        return false;
+    }
+    let is_built_in = CORE_KINDS.iter().any(|(_, api)| api_group(api) == object.api_group());
+    let only_header =
+        object.yaml.map_entries().all(|(key, _)| matches!(key, "apiVersion" | "kind" | "metadata" | "items"));
+    is_built_in && (only_header || CORE_KINDS.iter().any(|(kind, _)| *kind == object.kind_name))
+}
+
+fn api_group(api_version: &str) -> &str {
+    api_version.rsplit_once('/').map_or("", |(group, _)| group)
+}
+
+/// Suggests a fix if the API server would not recognize the combination of `apiVersion` and `kind`.
+fn suggest_api_version_or_kind_fix(object: &Object<'_>) -> Option<String> {
+    let meant = CORE_KINDS.into_iter().find(|(kind, _)| kind.eq_ignore_ascii_case(object.kind_name));
+    let Some((kind, api)) = meant else {
+        let is_unknown =
+            matches!(object.api_group(), "apps" | "policy") && !OTHER_APPS_AND_POLICY_KINDS.contains(&object.kind_name);
+        return is_unknown.then(|| "check the spelling of `kind`".to_owned());
+    };
+    // The group of a custom resource always contains a dot, and it may reuse a name such as `Service`.
+    let is_custom = object.api_group().contains('.') && object.api_group() != api_group(api);
+    if is_custom || object.kind == Kind::classify(api_group(api), kind) {
+        return None;
+    }
+    Some(format!("did you mean `{kind}`? Its `apiVersion` is `{api}`"))
+}
+
+/// Removes incomplete objects. One that is evidently a kustomize patch gets a warning, and any other an error.
+///
+/// Objects with the same [`Object::identity`] must be adjacent.
+pub(crate) fn remove_incomplete_objects(objects: &mut Vec<Object<'_>>, files: &Files) -> Vec<Message> {
+    let (mut kept, mut messages, mut patch_files) = (Vec::new(), Vec::new(), BTreeSet::new());
+    for copies in objects.chunk_by(|a, b| a.identity() == b.identity()) {
+        let base = copies
+            .iter()
+            .find(|object| first_missing_required_field(object, files).is_none() && !looks_like_merge_patch(object));
+        for object in copies {
+            let missing = first_missing_required_field(object, files);
+            let has_base = base.is_some_and(|base| base.yaml.file_index != object.yaml.file_index);
+            let may_be_patch = match files.kustomize_role(object.yaml) {
+                KustomizeRole::Overlaid { is_resource, .. } => !is_resource,
+                KustomizeRole::Standalone | KustomizeRole::Patch | KustomizeRole::WrittenByAdvise => has_base,
+            };
+            if may_be_patch && (missing.is_some() || has_base && looks_like_merge_patch(object)) {
+                if patch_files.insert(object.yaml.file_index) {
+                    messages.push(unrendered::stray_kustomize_patch_warning(&files.format_location(object.yaml)));
+                }
+            } else if let Some(field) = missing {
+                let text = format!("{} is incomplete: it has no {field}", object.display_name());
+                let help =
+                    format!("{MISSING_FIELD_HELP_TEXT}; if it is a kustomize patch, build the kustomization first");
+                messages.push(Message::error(code::DAMAGED, files.format_location(object.yaml), text).with_help(help));
+            } else {
+                kept.push(*object);
+            }
+        }
+    }
+    *objects = kept;
+    messages
+}
+
+/// Returns the first required field that the object lacks.
+fn first_missing_required_field(object: &Object<'_>, files: &Files) -> Option<&'static str> {
+    let at = object.yaml;
+    // An object with a `status` is complete: the API server accepted it, and kubectl prints `status` last.
+    let is_live = at.field("status").is_some_and(|status| status.map_entries().next().is_some());
+    let needs_spec = is_workload_kind(object.kind) || CORE_KINDS.iter().any(|(kind, _)| *kind == object.kind_name);
+    if is_live || !needs_spec || matches!(object.kind, Kind::Node | Kind::Other | Kind::Irrelevant) {
+        return None;
+    }
+    if at.field("spec").is_none() {
+        return Some("`spec`");
+    }
+    // An Argo Rollout can take its pod template from a Deployment.
+    let has_pods = is_workload_kind(object.kind) && at.get("spec.workloadRef").is_none();
+    if has_pods && containers(object).next().is_none() {
+        return Some("containers");
+    }
+    // An object can be simulated without the fields checked below, so their absence matters only as a sign of
+    // truncation.
+    let last = last_leaf_value(at);
+    let end = files.end_of_block_yaml_file(at).filter(|end| end.line <= last.node.line)?;
+    if object.kind == Kind::Pdb {
+        // A PodDisruptionBudget is valid without a selector or a limit, so treat it as truncated only if the file's
+        // last line is incomplete.
+        return if end.has_final_newline && !last.node.is_null() { None } else { missing_pdb_field(at) };
+    }
+    if object.kind == Kind::Service {
+        let is_portless = at.text_at("spec.clusterIP") == Some("None") || at.get("spec.externalName").is_some();
+        let has_port = at.items_at("spec.ports").last().is_some_and(|port| port.field("port").is_some());
+        return (!is_portless && !has_port).then_some("`port` in `spec.ports`");
+    }
+    let last_container =
+        containers(object).last().filter(|container| last_leaf_value(*container).location() == last.location())?;
+    // OpenShift fills in the image of a DeploymentConfig from a trigger.
+    (last_container.field("image").is_none() && object.kind_name != "DeploymentConfig")
+        .then_some("`image` in its last container")
+}
+
+fn missing_pdb_field(yaml: YamlRef<'_>) -> Option<&'static str> {
+    let Some(selector) = yaml.get("spec.selector") else { return Some("`spec.selector`") };
+    let labels = selector.field("matchLabels").into_iter().flat_map(YamlRef::map_entries);
+    let has_no_terms =
+        selector.map_entries().count() > 0 && selector.map_entries().all(|(_, value)| value.node.is_null());
+    if has_no_terms || labels.into_iter().any(|(_, value)| value.node.is_null()) {
+        return Some("value for a key in `spec.selector`");
+    }
+    let has_limit = yaml.get("spec.minAvailable").is_some() || yaml.get("spec.maxUnavailable").is_some();
+    (!has_limit).then_some("`spec.minAvailable` or `spec.maxUnavailable`")
+}
+
+fn containers<'a>(object: &Object<'a>) -> impl Iterator<Item = YamlRef<'a>> {
+    object.yaml.items_at(if object.kind == Kind::Pod { "spec.containers" } else { "spec.template.spec.containers" })
+}
+
+/// The last scalar or empty collection in a tree.
+fn last_leaf_value(yaml: YamlRef<'_>) -> YamlRef<'_> {
+    let last = match yaml.node.value {
+        YamlValue::Scalar { .. } => None,
+        YamlValue::List(_) => yaml.list_items().last(),
+        YamlValue::Map(_) => yaml.map_entries().last().map(|(_, value)| value),
+    };
+    last.map_or(yaml, last_leaf_value)
+}
+
+/// Whether an object omits fields that a strategic merge patch typically leaves to its base.
+fn looks_like_merge_patch(object: &Object<'_>) -> bool {
+    let lacks_selector = object.yaml.get("spec.selector").is_none();
+    if !is_workload_kind(object.kind) {
+        return matches!(object.kind, Kind::Service | Kind::Pdb) && lacks_selector;
+    }
+    let lacks_labels = object.kind != Kind::Pod && object.yaml.get("spec.template.metadata.labels").is_none();
+    lacks_selector && lacks_labels || containers(object).any(|container| container.field("image").is_none())
+}

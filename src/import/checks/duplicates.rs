@@ -1,0 +1,101 @@
+//! Objects that the input defines more than once. Identical copies are merged. Different definitions are an error,
+//! because the verdict would depend on which one is deployed.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use crate::base::CollectBTreeMap;
+use crate::config::code as config_code;
+use crate::import::message::{Message, code};
+use crate::import::objects::Object;
+use crate::import::objects::kinds::Kind;
+use crate::import::sources::kustomize::KustomizeRole;
+use crate::import::sources::read::Files;
+use crate::import::syntax::tree::{YamlRef, YamlValue};
+
+/// Fields that change between two exports of the same live object although the object does not.
+const VOLATILE_FIELDS: [&str; 3] = ["resourceVersion", "lastHeartbeatTime", "managedFields"];
+
+/// Keeps one definition of each object. Objects with the same [`Object::identity`] must be adjacent.
+pub(crate) fn merge_duplicate_objects(objects: &mut Vec<Object<'_>>, files: &Files) -> Vec<Message> {
+    let (mut kept, mut messages) = (Vec::new(), Vec::new());
+    for copies in objects.chunk_by(|a, b| a.identity() == b.identity()) {
+        // Objects without a name are distinct, except that a cluster has only one kubeadm ClusterConfiguration.
+        if copies[0].name.is_empty() && copies[0].kind_name != "ClusterConfiguration" {
+            kept.extend(copies);
+            continue;
+        }
+        // An unbuilt kustomization may rename its objects, so definitions conflict only within one overlay.
+        let mut by_overlay: BTreeMap<Option<&Path>, &Object<'_>> = BTreeMap::new();
+        for copy in copies {
+            let first = *by_overlay.entry(kustomize_overlay_directory(copy, files)).or_insert(copy);
+            if !is_same_definition(first, copy) {
+                messages.push(conflicting_definition_error(first, copy, files));
+            }
+        }
+        let mut definitions = by_overlay.into_values();
+        let Some(used) = definitions.next() else { continue };
+        for other in definitions.filter(|other| !is_same_definition(used, other)) {
+            let text = format!(
+                "skipped this kustomize variant of {}; using the definition at {}",
+                other.display_name(),
+                files.format_location(used.yaml)
+            );
+            messages.push(Message::warning(code::DOUBTFUL, files.format_location(other.yaml), text));
+        }
+        kept.push(*used);
+    }
+    *objects = kept;
+    messages
+}
+
+fn kustomize_overlay_directory<'f>(object: &Object<'_>, files: &'f Files) -> Option<&'f Path> {
+    match files.kustomize_role(object.yaml) {
+        KustomizeRole::Overlaid { folder, .. } => Some(folder),
+        KustomizeRole::Standalone | KustomizeRole::Patch | KustomizeRole::WrittenByAdvise => None,
+    }
+}
+
+fn conflicting_definition_error(first: &Object<'_>, second: &Object<'_>, files: &Files) -> Message {
+    let place = files.format_location(second.yaml);
+    let text = format!("{} has a different definition at {}", second.display_name(), files.format_location(first.yaml));
+    if second.kind == Kind::Irrelevant {
+        return Message::warning(config_code::DUPLICATE, place, format!("{text}; neither affects an upgrade"));
+    }
+    Message::error(config_code::DUPLICATE, place, text)
+        .with_help("pass the files of only one cluster or environment, or remove the outdated definition")
+}
+
+/// Whether two objects with the same identity agree, regardless of format, key order and quoting.
+fn is_same_definition(a: &Object<'_>, b: &Object<'_>) -> bool {
+    // The items of a typed list omit `apiVersion` and `kind`, and a manifest may omit the default namespace.
+    let same_metadata = match (a.yaml.field("metadata"), b.yaml.field("metadata")) {
+        (Some(a), Some(b)) => have_equal_fields(a, b, &["namespace"]),
+        (a, b) => a.is_none() && b.is_none(),
+    };
+    std::ptr::eq(a.yaml.node, b.yaml.node)
+        || a.api_version == b.api_version
+            && same_metadata
+            && have_equal_fields(a.yaml, b.yaml, &["apiVersion", "kind", "metadata"])
+}
+
+fn have_equal_fields(a: YamlRef<'_>, b: YamlRef<'_>, ignored_keys: &[&str]) -> bool {
+    let (a, b) = (comparable_fields(a, ignored_keys), comparable_fields(b, ignored_keys));
+    a.len() == b.len() && a.iter().zip(&b).all(|(a, b)| a.0 == b.0 && are_equal_values(*a.1, *b.1))
+}
+
+fn comparable_fields<'a>(yaml: YamlRef<'a>, ignored_keys: &[&str]) -> BTreeMap<&'a str, YamlRef<'a>> {
+    let is_compared = |key: &str| !ignored_keys.contains(&key) && !VOLATILE_FIELDS.contains(&key);
+    yaml.map_entries().filter(|(key, value)| is_compared(key) && !value.node.is_null()).collect_map()
+}
+
+fn are_equal_values(a: YamlRef<'_>, b: YamlRef<'_>) -> bool {
+    match (&a.node.value, &b.node.value) {
+        (YamlValue::Scalar { .. }, YamlValue::Scalar { .. }) => a.text() == b.text(),
+        (YamlValue::List(left), YamlValue::List(right)) => {
+            left.len() == right.len() && a.list_items().zip(b.list_items()).all(|(a, b)| are_equal_values(a, b))
+        }
+        (YamlValue::Map(_), YamlValue::Map(_)) => have_equal_fields(a, b, &[]),
+        (YamlValue::Scalar { .. } | YamlValue::List(_) | YamlValue::Map(_), _) => false,
+    }
+}

@@ -1,0 +1,87 @@
+//! Warns about manifests that the API server would reject, now or after the upgrade. They are still imported.
+
+use crate::base::Version;
+use crate::import::apps::operator_workloads::is_operator_workload;
+use crate::import::message::{Message, code};
+use crate::import::objects::Object;
+use crate::import::objects::kinds::Kind;
+use crate::import::output::toml_output::format_location;
+use crate::import::syntax::tree::YamlRef;
+use crate::world::behaviour::removed_apis::removed_api;
+
+/// The fields read by the import that hold an integer, or an integer or a percentage.
+const NUMERIC_FIELDS: [&str; 16] = [
+    "replicas",
+    "minReadySeconds",
+    "progressDeadlineSeconds",
+    "terminationGracePeriodSeconds",
+    "initialDelaySeconds",
+    "periodSeconds",
+    "timeoutSeconds",
+    "successThreshold",
+    "failureThreshold",
+    "minReplicas",
+    "maxReplicas",
+    "minAvailable",
+    "maxUnavailable",
+    "maxSurge",
+    "maxSkew",
+    "partition",
+];
+
+/// The first Kubernetes minor version with `policy/v1`. Source: KEP-85.
+pub(crate) const POLICY_V1_SINCE_K8S_MINOR: u16 = 21;
+
+/// Warns about quoted numbers and removed API versions.
+pub(crate) fn lint_objects(objects: &[Object<'_>], file_names: &[String], version: Version) -> Vec<Message> {
+    let mut found = Vec::new();
+    for object in objects {
+        if has_linted_numeric_fields(object.kind) {
+            warn_about_quoted_numbers(object.yaml, file_names, &mut found);
+        }
+        let name = format!("{}/{}", object.api_version, object.kind_name);
+        // A live object is exported in the requested API version, which may differ from that of its manifest.
+        let is_live = object.yaml.get("metadata.uid").is_some();
+        let can_migrate = !matches!(object.kind, Kind::Pdb) || version.at_least(1, POLICY_V1_SINCE_K8S_MINOR);
+        if let Some(gone) = removed_api(&name).filter(|_| !is_live && can_migrate) {
+            let text = format!(
+                "{name} is not served after Kubernetes 1.{}; `kubectl apply` rejects it on later versions",
+                gone.minor - 1
+            );
+            let message = Message::warning(code::DOUBTFUL, format_location(object.yaml.location(), file_names), text);
+            found.push(message.with_help(format!("migrate the manifest to {}", gone.instead)));
+        }
+    }
+    found
+}
+
+const fn has_linted_numeric_fields(kind: Kind) -> bool {
+    matches!(kind, Kind::Deployment | Kind::StatefulSet | Kind::DaemonSet | Kind::Pod | Kind::Pdb | Kind::Hpa)
+}
+
+fn warn_about_quoted_numbers(yaml: YamlRef<'_>, file_names: &[String], warnings: &mut Vec<Message>) {
+    for (key, value) in yaml.map_entries() {
+        if NUMERIC_FIELDS.contains(&key) && value.is_quoted() && value.as_int().is_some() {
+            let text = format!("`{key}` is a number in quotes, which the API server rejects");
+            warnings.push(
+                Message::warning(code::DOUBTFUL, format_location(value.location(), file_names), text)
+                    .with_help("remove the quotes around the number"),
+            );
+        }
+        warn_about_quoted_numbers(value, file_names, warnings);
+    }
+    yaml.list_items().for_each(|item| warn_about_quoted_numbers(item, file_names, warnings));
+}
+
+/// Warns if there are no workloads among `objects`, which include those that operators create.
+pub(crate) fn warn_if_no_workloads(objects: &[Object<'_>], warnings: &mut Vec<Message>) {
+    let has = |kind: Kind| objects.iter().any(|object| object.kind == kind);
+    let pods = [Kind::Deployment, Kind::ReplicaSet, Kind::StatefulSet, Kind::DaemonSet, Kind::Pod, Kind::Job];
+    if !pods.into_iter().any(has) && !objects.iter().any(is_operator_workload) {
+        let text = "the input contains no workloads, so the scenario covers only the control plane and the nodes";
+        warnings.push(
+            Message::warning(code::DOUBTFUL, "", text)
+                .with_help("include the manifests of your Deployments, StatefulSets and DaemonSets"),
+        );
+    }
+}

@@ -1,0 +1,50 @@
+//! Handles input that defines several clusters. A scenario can describe only one.
+
+use crate::import::message::{Message, code};
+use crate::import::objects::Object;
+use crate::import::objects::kinds::Kind;
+use crate::import::sources::read::Files;
+
+/// Reports several cluster definitions as an error, unless the input also has Nodes, as the export of a Cluster API
+/// management cluster does. In that case it keeps the first definition and its objects, and returns a warning.
+pub(crate) fn ensure_single_cluster(objects: &mut Vec<Object<'_>>, files: &Files) -> Option<Message> {
+    let is_definition = |object: &Object<'_>| {
+        matches!(
+            object.kind,
+            Kind::KopsCluster | Kind::CapiCluster | Kind::Eksctl | Kind::KindClusterConfig | Kind::TerraformCluster
+        )
+    };
+    let all: Vec<Object<'_>> = objects.iter().filter(|object| is_definition(object)).copied().collect();
+    let first = *all.first().filter(|_| all.len() > 1)?;
+    let help = match all[1].kind == Kind::TerraformCluster {
+        true => format!("leave out the other clusters, as in --exclude 'default/{}'", all[1].name),
+        false => "pass the files of only one cluster".to_owned(),
+    };
+    if !objects.iter().any(|object| object.kind == Kind::Node) {
+        let text = format!(
+            "{} clusters are defined in the input, but a scenario describes only one; the first is at {}",
+            all.len(),
+            files.format_location(first.yaml)
+        );
+        return Some(Message::error(code::DOUBTFUL, files.format_location(all[1].yaml), text).with_help(help));
+    }
+    let plane = first.yaml.text_at("spec.controlPlaneRef.name");
+    objects.retain(|object| match object.kind {
+        Kind::KopsCluster | Kind::CapiCluster | Kind::Eksctl | Kind::KindClusterConfig | Kind::TerraformCluster => {
+            object.yaml.location() == first.yaml.location() && object.name == first.name
+        }
+        Kind::KopsInstanceGroup => {
+            let own = object.labels().contains(&("kops.k8s.io/cluster", first.name));
+            first.kind == Kind::KopsCluster && own
+        }
+        Kind::CapiMachineGroup => object.yaml.text_at("spec.clusterName") == Some(first.name),
+        Kind::CapiControlPlane => first.kind == Kind::CapiCluster && plane == Some(object.name),
+        _ => true,
+    });
+    let text = format!(
+        "{} clusters are defined in the input, but a scenario describes only one; using `{}`",
+        all.len(),
+        first.name
+    );
+    Some(Message::warning(code::DOUBTFUL, "", text).with_help(help))
+}

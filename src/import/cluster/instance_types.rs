@@ -1,0 +1,283 @@
+//! Derives a node's CPU and memory from the name of its instance type, using each cloud's naming convention.
+
+/// The CPU and memory of an instance type before any is reserved for the system.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct InstanceCapacity {
+    cores: u32,
+    /// Memory in MiB.
+    memory_mib: u32,
+}
+
+/// The CPU and memory of an instance type that are allocatable to pods.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct AllocatableSize {
+    /// Allocatable CPU in millicores.
+    pub(crate) millicores: u32,
+    /// Allocatable memory in MiB.
+    pub(crate) memory_mib: u32,
+}
+
+/// Returns the allocatable resources of an instance type, or `None` if its name follows no known convention.
+pub(crate) fn allocatable_of_instance_type(name: &str) -> Option<AllocatableSize> {
+    let name = name.trim();
+    let by_pods = |capacity: InstanceCapacity| eks_reserved_mib(capacity.memory_mib);
+    let by_tiers = |capacity: InstanceCapacity| gke_aks_reserved_mib(capacity.memory_mib);
+    let (capacity, kept) = if let Some(found) = ec2_capacity(name) {
+        (found, by_pods(found))
+    } else if let Some(found) =
+        azure_capacity(name).or_else(|| gce_capacity(name)).or_else(|| capacity_from_vcpu_gb_name(name))
+    {
+        (found, by_tiers(found))
+    } else {
+        return None;
+    };
+    let cpu = capacity.cores * 1000 - reserved_millicores(capacity.cores);
+    Some(AllocatableSize {
+        millicores: cpu,
+        memory_mib: capacity.memory_mib.saturating_sub(kept + EVICTION_THRESHOLD_MIB).max(256),
+    })
+}
+
+/// The kubelet's default `memory.available` eviction threshold, in MiB. Source: kubernetes
+/// `pkg/kubelet/apis/config/v1beta1/defaults_linux.go`.
+const EVICTION_THRESHOLD_MIB: u32 = 100;
+
+/// Millicores reserved on a node: 6% of the first core, 1% of the second, 0.5% of the next two, 0.25% of the rest.
+/// Source: awslabs/amazon-eks-ami `files/bootstrap.sh`, after GKE's "Plan node sizes".
+fn reserved_millicores(cores: u32) -> u32 {
+    let tiers = [(1, 6000), (2, 1000), (4, 500), (u32::MAX, 250)];
+    sum_at_tiered_rates(cores, &tiers).div_ceil(100)
+}
+
+/// MiB reserved on an EKS node: 255, plus 11 for each of the usual 110 pods. Source: awslabs/amazon-eks-ami
+/// `files/bootstrap.sh`.
+const fn eks_reserved_mib(memory_mib: u32) -> u32 {
+    let kept = 255 + 11 * 110;
+    // Small instances have few IP addresses, so they run fewer pods and reserve less.
+    if kept > memory_mib / 5 { memory_mib / 5 } else { kept }
+}
+
+/// MiB reserved on a GKE or AKS node: 25% of the first 4 GiB, 20% of the next 4, 10% of the next 8, 6% up to 128 GiB
+/// and 2% above. Source: GKE documentation, "Plan node sizes"; AKS documentation, "Resource reservations".
+fn gke_aks_reserved_mib(memory_mib: u32) -> u32 {
+    let tiers = [(4 << 10, 25), (8 << 10, 20), (16 << 10, 10), (128 << 10, 6), (u32::MAX, 2)];
+    sum_at_tiered_rates(memory_mib, &tiers) / 100
+}
+
+/// Multiplies the part of `amount` in each tier by that tier's rate, and sums the results. A tier is `(upper bound,
+/// rate)`.
+fn sum_at_tiered_rates(amount: u32, tiers: &[(u32, u32)]) -> u32 {
+    let (mut from, mut sum) = (0, 0_u64);
+    for (end, share) in tiers {
+        let part = amount.min(*end).saturating_sub(from);
+        sum += u64::from(part) * u64::from(*share);
+        from = *end;
+    }
+    u32::try_from(sum).unwrap_or(u32::MAX)
+}
+
+fn capacity_if_plausible(cores: u32, gibibytes: f64) -> Option<InstanceCapacity> {
+    let sound = (1..=2048).contains(&cores) && gibibytes > 0.0;
+    sound.then_some(InstanceCapacity { cores, memory_mib: (gibibytes * 1024.0) as u32 })
+}
+
+/// Splits a text into its leading number and the rest.
+fn split_leading_number(text: &str) -> Option<(u32, &str)> {
+    let end = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
+    Some((text[..end].parse().ok()?, &text[end..]))
+}
+
+/// Parses an EC2 instance type such as `r6i.2xlarge`: series, generation and size. Source: AWS, "Amazon EC2 instance
+/// type naming conventions", and the specifications of the instance families.
+fn ec2_capacity(name: &str) -> Option<InstanceCapacity> {
+    let (family, size) = name.split_once('.')?;
+    let letters = family.find(|c: char| c.is_ascii_digit())?;
+    let (series, generation) = (&family[..letters], split_leading_number(&family[letters..])?.0);
+    if series == "t" {
+        return match size {
+            "nano" => capacity_if_plausible(2, 0.5),
+            "micro" => capacity_if_plausible(2, 1.0),
+            "small" => capacity_if_plausible(if generation == 2 { 1 } else { 2 }, 2.0),
+            "medium" => capacity_if_plausible(2, 4.0),
+            _ => ec2_size_vcpus(size).and_then(|cores| capacity_if_plausible(cores, f64::from(cores) * 4.0)),
+        };
+    }
+    // GiB of memory per vCPU.
+    let per_core = match series {
+        "c" | "hpc" => {
+            if generation <= 4 {
+                1.875
+            } else {
+                2.0
+            }
+        }
+        "m" | "a" => {
+            if generation <= 3 {
+                3.75
+            } else {
+                4.0
+            }
+        }
+        "r" | "z" | "i" | "d" | "im" | "is" => {
+            if generation <= 3 {
+                7.5
+            } else {
+                8.0
+            }
+        }
+        "x" => 16.0,
+        "g" | "inf" | "trn" | "vt" | "f" => 4.0,
+        "p" => 7.5,
+        _ => return None,
+    };
+    let cores = if size == "medium" { 1 } else { ec2_size_vcpus(size)? };
+    capacity_if_plausible(cores, f64::from(cores) * per_core)
+}
+
+/// Returns the vCPU count of an EC2 size such as `large`, `xlarge` or `8xlarge`.
+fn ec2_size_vcpus(size: &str) -> Option<u32> {
+    match size {
+        "large" => Some(2),
+        "xlarge" => Some(4),
+        _ => split_leading_number(size).filter(|(_, rest)| *rest == "xlarge").map(|(times, _)| times * 4),
+    }
+}
+
+/// Parses an Azure VM size such as `Standard_D4s_v5`: family, vCPUs, features and version. Source: Azure, "Virtual
+/// machine sizes naming conventions", and the specifications of the families.
+fn azure_capacity(name: &str) -> Option<InstanceCapacity> {
+    let rest = name.strip_prefix("Standard_").or_else(|| name.strip_prefix("standard_"))?;
+    let letters = rest.find(|c: char| c.is_ascii_digit())?;
+    let family = rest[..letters].to_ascii_uppercase();
+    let (cores, features) = split_leading_number(&rest[letters..])?;
+    let old = !features.contains("_v") || features.ends_with("_v2");
+    let few = features.split('_').next().is_some_and(|features| features.contains('l'));
+    let per_core = match family.as_str() {
+        // In the Dv2 series the number is a size index, not a vCPU count: D1 to D5, and D11 to D15 with more memory.
+        "D" | "DS" if old && features.contains("_v2") => return azure_dv2_capacity(cores),
+        "B" if features.starts_with("ms") => {
+            if cores == 1 {
+                2.0
+            } else {
+                4.0
+            }
+        }
+        "B" if old && !features.contains("_v") => {
+            if cores == 1 {
+                1.0
+            } else {
+                2.0
+            }
+        }
+        "A" => 2.0,
+        "F" | "FX" => 2.0,
+        "E" | "L" | "EC" => 8.0,
+        "M" => 28.0,
+        "B" | "D" | "DC" if few => 2.0,
+        "B" | "D" | "DC" => 4.0,
+        _ if family.starts_with('N') => 7.0,
+        _ => return None,
+    };
+    capacity_if_plausible(cores, f64::from(cores) * per_core)
+}
+
+fn azure_dv2_capacity(size: u32) -> Option<InstanceCapacity> {
+    match size {
+        1..=5 => capacity_if_plausible(1 << (size - 1), 3.5 * f64::from(1 << (size - 1))),
+        11..=14 => capacity_if_plausible(2 << (size - 11), 14.0 * f64::from(1 << (size - 11))),
+        15 => capacity_if_plausible(20, 140.0),
+        _ => None,
+    }
+}
+
+/// Parses a Compute Engine machine type such as `e2-standard-4` or `n2-custom-4-8192`. Source: Compute Engine, "Machine
+/// families resource and comparison guide".
+fn gce_capacity(name: &str) -> Option<InstanceCapacity> {
+    let parts: Vec<&str> = name.split('-').collect();
+    let at = |index: usize| parts.get(index).and_then(|part| part.parse::<u32>().ok());
+    match parts.as_slice() {
+        ["f1", "micro"] => capacity_if_plausible(1, 0.6),
+        ["g1", "small"] => capacity_if_plausible(1, 1.7),
+        ["e2", "micro"] => capacity_if_plausible(2, 1.0),
+        ["e2", "small"] => capacity_if_plausible(2, 2.0),
+        ["e2", "medium"] => capacity_if_plausible(2, 4.0),
+        ["custom", ..] => capacity_if_plausible(at(1)?, f64::from(at(2)?) / 1024.0),
+        [_, "custom", ..] => capacity_if_plausible(at(2)?, f64::from(at(3)?) / 1024.0),
+        [family, kind, _, ..] if family.len() <= 4 => {
+            let per_core = match (*family, *kind) {
+                ("n1", "standard") => 3.75,
+                ("n1", "highmem") => 6.5,
+                ("n1", "highcpu") => 0.9,
+                (_, "standard") => 4.0,
+                (_, "highmem") => 8.0,
+                ("c2d" | "c3" | "c3d" | "c4" | "c4d", "highcpu") => 2.0,
+                (_, "highcpu") => 1.0,
+                (_, "megamem") => 14.0,
+                (_, "ultramem") => 24.0,
+                _ => return None,
+            };
+            capacity_if_plausible(at(2)?, f64::from(at(2)?) * per_core)
+        }
+        _ => None,
+    }
+}
+
+/// Parses an instance type that spells out its CPU and memory, such as `s-2vcpu-4gb`.
+fn capacity_from_vcpu_gb_name(name: &str) -> Option<InstanceCapacity> {
+    let before = |unit: &str| {
+        let digits = name[..name.find(unit)?].trim_end_matches('-');
+        digits[digits.rfind(|c: char| !c.is_ascii_digit()).map_or(0, |at| at + 1)..].parse::<u32>().ok()
+    };
+    capacity_if_plausible(before("vcpu").or_else(|| before("cpu"))?, f64::from(before("gb").or_else(|| before("g"))?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn instance_type_names_of_each_cloud_give_cpu_and_memory() {
+        let found = |name: &str| {
+            ec2_capacity(name)
+                .or_else(|| azure_capacity(name))
+                .or_else(|| gce_capacity(name))
+                .or_else(|| capacity_from_vcpu_gb_name(name))
+        };
+        for (name, cores, gibibytes) in [
+            ("r6i.2xlarge", 8, 64.0),
+            ("m5.large", 2, 8.0),
+            ("t2.medium", 2, 4.0),
+            ("t3.small", 2, 2.0),
+            ("m3.medium", 1, 3.75),
+            ("m6g.medium", 1, 4.0),
+            ("c5.4xlarge", 16, 32.0),
+            ("Standard_D4s_v5", 4, 16.0),
+            ("Standard_DS2_v2", 2, 7.0),
+            ("Standard_B2s", 2, 4.0),
+            ("Standard_B2ms", 2, 8.0),
+            ("Standard_E8as_v4", 8, 64.0),
+            ("Standard_F4s_v2", 4, 8.0),
+            ("e2-standard-4", 4, 16.0),
+            ("e2-medium", 2, 4.0),
+            ("n1-standard-2", 2, 7.5),
+            ("n2-custom-4-8192", 4, 8.0),
+            ("s-2vcpu-4gb", 2, 4.0),
+        ] {
+            assert_eq!(found(name), capacity_if_plausible(cores, gibibytes), "{name}");
+        }
+        for name in ["", "m1.x", "VM.Standard.E4.Flex", "${TYPE}", "large", "cx22"] {
+            assert_eq!(found(name), None, "{name}");
+        }
+    }
+
+    #[test]
+    fn allocatable_size_excludes_reserved_cpu_and_memory() {
+        // GKE reports 3,920 millicores and about 12.3 of 15 GiB as allocatable on an n1-standard-4.
+        let size = allocatable_of_instance_type("n1-standard-4").expect("its name tells");
+        assert_eq!(size.millicores, 3920);
+        assert!((12_200..12_900).contains(&size.memory_mib), "{size:?}");
+        // EKS reports 1,930 millicores and about 7 GiB as allocatable on an m5.large.
+        let size = allocatable_of_instance_type("m5.large").expect("its name tells");
+        assert!(size.millicores == 1930 && (6_300..7_200).contains(&size.memory_mib), "{size:?}");
+    }
+}

@@ -1,0 +1,102 @@
+//! Writes each node pool's upgrade tool and rolling update settings, where they differ from `[strategy]`.
+
+use super::{NodePool, strategies_share_tool_or_provider};
+use crate::import::output::tables::{ScenarioTable, TomlLine, UnsupportedField, toml_string};
+use crate::strategy::per_pool::{PerPoolUpgradeTool, can_combine_strategies};
+
+/// Settings that are always written per node pool, because in `[strategy]` they would apply to the control plane too.
+const PER_POOL_ONLY_SETTINGS: [&str; 2] = ["drain_and_terminate", "node_drain_timeout"];
+
+/// The names of the detected and the simulated upgrade strategy of the cluster.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct DetectedAndChosenStrategy<'o> {
+    /// The strategy that the input indicates.
+    pub(crate) detected: &'static str,
+    /// The upgrade strategy to simulate. `--strategy` overrides the detected one, except for node pools that use a
+    /// different tool.
+    pub(crate) chosen: &'o str,
+}
+
+/// Adds each node pool's upgrade settings to the pool's TOML lines (`rows`). A setting that is the same in all pools
+/// that use the cluster's upgrade tool goes to the `strategy` table instead.
+pub(crate) fn assign_pool_upgrade_settings(
+    pools: &mut [NodePool],
+    tools: DetectedAndChosenStrategy<'_>,
+    strategy: &mut ScenarioTable,
+) {
+    let mut followers: Vec<(&mut NodePool, Vec<TomlLine>)> = Vec::new();
+    for pool in pools {
+        let own = pool_specific_upgrade_tool(pool, tools);
+        let name = own.unwrap_or(tools.chosen);
+        let settings = settings_supported_by_strategy(pool, name);
+        match pool.upgrade_tool.as_ref().filter(|_| own.is_some()) {
+            Some(tool) => {
+                let name =
+                    TomlLine { key: "name".to_owned(), value: toml_string(name), origin: tool.name.origin.clone() };
+                pool.lines.extend(std::iter::once(name).chain(settings).map(with_strategy_key_prefix));
+            }
+            None => followers.push((pool, settings)),
+        }
+    }
+    let mut shared = followers.first().map_or_else(Vec::new, |(_, settings)| settings.clone());
+    shared.retain(|row| {
+        let agrees =
+            |settings: &[TomlLine]| settings.iter().any(|other| other.key == row.key && other.value == row.value);
+        !PER_POOL_ONLY_SETTINGS.contains(&row.key.as_str()) && followers.iter().all(|(_, settings)| agrees(settings))
+    });
+    let is_own = |row: &TomlLine| !shared.iter().any(|other| other.key == row.key);
+    for (pool, settings) in followers {
+        pool.lines.extend(settings.into_iter().filter(is_own).map(with_strategy_key_prefix));
+    }
+    strategy.lines.retain(is_own);
+    strategy.lines.extend(shared);
+}
+
+fn with_strategy_key_prefix(row: TomlLine) -> TomlLine {
+    TomlLine { key: format!("strategy.{}", row.key), ..row }
+}
+
+/// Returns the node pool's upgrade tool if it differs from the cluster's. If the two tools cannot be simulated
+/// together, reports the pool's tool as not simulated and returns `None`.
+fn pool_specific_upgrade_tool(pool: &mut NodePool, tools: DetectedAndChosenStrategy<'_>) -> Option<&'static str> {
+    let is_era_of_kops =
+        |name: &str| name.starts_with("kops") && strategies_share_tool_or_provider(name, tools.detected);
+    let own = pool
+        .upgrade_tool_name()
+        .filter(|own| *own != tools.detected && *own != tools.chosen && !is_era_of_kops(own))?;
+    if can_combine_strategies(tools.chosen, own) {
+        return Some(own);
+    }
+    let reason = format!(
+        "node pool {} is upgraded by `{own}`, which cannot be simulated together with `{}`; the scenario uses the \
+         latter for every pool",
+        pool.name, tools.chosen
+    );
+    if let Some(spot) = pool.defined_at {
+        let lost = UnsupportedField { field: "upgrade tool".to_owned(), reason, location: spot };
+        pool.report_unsimulated_setting(lost, &format!("run again with `--strategy {own}`"));
+    }
+    None
+}
+
+/// Returns the node pool's settings that the strategy `strategy_name` supports, and lists the others as not simulated.
+fn settings_supported_by_strategy(pool: &mut NodePool, strategy_name: &str) -> Vec<TomlLine> {
+    let Some(tool) =
+        pool.upgrade_tool.as_ref().filter(|tool| strategies_share_tool_or_provider(tool.name.value, strategy_name))
+    else {
+        return Vec::new();
+    };
+    let keys = PerPoolUpgradeTool::find(strategy_name).map_or(&[][..], |tool| tool.per_pool_setting_keys);
+    let (known, unknown): (Vec<TomlLine>, Vec<TomlLine>) =
+        tool.setting_lines.iter().cloned().partition(|row| keys.contains(&row.key.as_str()));
+    if let Some(spot) = pool.defined_at.filter(|_| tool.name.value == strategy_name && !unknown.is_empty()) {
+        let keys: Vec<&str> = unknown.iter().map(|row| row.key.as_str()).collect();
+        let reason = format!("strategy `{strategy_name}` has no setting for {}", keys.join(", "));
+        pool.unsupported_fields.push(UnsupportedField {
+            field: "rolling update settings".to_owned(),
+            reason,
+            location: spot,
+        });
+    }
+    known
+}

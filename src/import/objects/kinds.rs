@@ -1,0 +1,311 @@
+//! Classifies Kubernetes kinds by the role that they play in an import.
+
+use crate::import::sources::terraform;
+
+/// The category of a Kubernetes object, which determines how the import reads it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Kind {
+    /// Deployment, Argo Rollout or OpenShift DeploymentConfig.
+    Deployment,
+    ReplicaSet,
+    StatefulSet,
+    DaemonSet,
+    Job,
+    CronJob,
+    Pod,
+    Pdb,
+    Service,
+    Ingress,
+    /// A Gateway API route or an Istio VirtualService.
+    Route,
+    /// A class, gateway or policy that determines how requests from outside reach a Service.
+    RoutingConfig,
+    Hpa,
+    ScaledObject,
+    WebhookConfig,
+    ApiService,
+    PriorityClass,
+    Node,
+    Pvc,
+    PersistentVolume,
+    StorageClass,
+    Namespace,
+    LimitRange,
+    Quota,
+    ConfigMap,
+    KopsCluster,
+    KopsInstanceGroup,
+    CapiCluster,
+    CapiControlPlane,
+    CapiMachineGroup,
+    /// A Cluster API infrastructure object that describes instances or their network.
+    MachineTemplate,
+    MachineHealthCheck,
+    Eksctl,
+    /// A cluster in the output of `terraform show -json`.
+    TerraformCluster,
+    /// A node pool in the output of `terraform show -json`.
+    TerraformPool,
+    KarpenterNodePool,
+    Kubeadm,
+    /// The configuration of a kind (Kubernetes in Docker) cluster.
+    KindClusterConfig,
+    /// Known to be irrelevant to upgrades; see [`IRRELEVANT_KINDS`].
+    Irrelevant,
+    /// A resource from which a tool generates other objects, such as a Flux HelmRelease.
+    ManifestGenerator,
+    /// A custom resource that is described by a product profile (a TOML description of an operator or other product).
+    KnownCustomResource,
+    /// An unrecognized kind, which is unsupported. An operator may run pods for it.
+    Other,
+}
+
+impl Kind {
+    /// Classifies an object by API group and kind. The group is needed because many projects define a `Cluster`.
+    pub(crate) fn classify(group: &str, kind: &str) -> Kind {
+        match (group, kind) {
+            ("apps" | "extensions", "Deployment") | ("argoproj.io", "Rollout") => Kind::Deployment,
+            ("apps.openshift.io" | "", "DeploymentConfig") => Kind::Deployment,
+            ("apps" | "extensions", "ReplicaSet") | ("", "ReplicationController") => Kind::ReplicaSet,
+            ("apps", "StatefulSet") => Kind::StatefulSet,
+            ("apps" | "extensions", "DaemonSet") => Kind::DaemonSet,
+            ("batch", "Job") => Kind::Job,
+            ("batch", "CronJob") => Kind::CronJob,
+            ("", "ResourceQuota") => Kind::Quota,
+            ("", "Pod") => Kind::Pod,
+            ("policy", "PodDisruptionBudget") => Kind::Pdb,
+            ("", "Service") => Kind::Service,
+            ("networking.k8s.io" | "extensions", "Ingress") | ("route.openshift.io", "Route") => Kind::Ingress,
+            ("gateway.networking.k8s.io", "HTTPRoute" | "GRPCRoute" | "TCPRoute" | "TLSRoute")
+            | ("networking.istio.io", "VirtualService") => Kind::Route,
+            ("networking.k8s.io", "IngressClass")
+            | ("gateway.networking.k8s.io", "Gateway" | "GatewayClass")
+            | ("networking.istio.io", "Gateway")
+            | ("gateway.envoyproxy.io", "EnvoyProxy")
+            | ("gateway.nginx.org", "NginxProxy")
+            | ("metallb.io", "L2Advertisement")
+            | ("cilium.io", "CiliumL2AnnouncementPolicy" | "CiliumGatewayClassConfig")
+            | ("cloud.google.com", "BackendConfig")
+            | ("networking.gke.io", "GCPBackendPolicy") => Kind::RoutingConfig,
+            ("autoscaling", "HorizontalPodAutoscaler") => Kind::Hpa,
+            ("keda.sh", "ScaledObject") => Kind::ScaledObject,
+            ("admissionregistration.k8s.io", "ValidatingWebhookConfiguration" | "MutatingWebhookConfiguration") => {
+                Kind::WebhookConfig
+            }
+            ("apiregistration.k8s.io", "APIService") => Kind::ApiService,
+            ("scheduling.k8s.io", "PriorityClass") => Kind::PriorityClass,
+            ("", "Node") => Kind::Node,
+            ("", "PersistentVolumeClaim") => Kind::Pvc,
+            ("", "PersistentVolume") => Kind::PersistentVolume,
+            ("storage.k8s.io", "StorageClass") => Kind::StorageClass,
+            ("", "Namespace") => Kind::Namespace,
+            ("", "LimitRange") => Kind::LimitRange,
+            ("", "ConfigMap") => Kind::ConfigMap,
+            _ => Kind::classify_infrastructure(group, kind),
+        }
+    }
+
+    /// Classifies the kinds that define clusters and node groups, and all remaining kinds.
+    fn classify_infrastructure(group: &str, kind: &str) -> Kind {
+        match (group, kind) {
+            ("kops.k8s.io" | "kops", "Cluster") => Kind::KopsCluster,
+            ("kops.k8s.io" | "kops", "InstanceGroup") => Kind::KopsInstanceGroup,
+            ("cluster.x-k8s.io", "Cluster") => Kind::CapiCluster,
+            ("controlplane.cluster.x-k8s.io", _) if kind.ends_with("ControlPlane") => Kind::CapiControlPlane,
+            ("cluster.x-k8s.io", "MachineDeployment" | "MachinePool") => Kind::CapiMachineGroup,
+            ("cluster.x-k8s.io", "MachineHealthCheck") => Kind::MachineHealthCheck,
+            ("infrastructure.cluster.x-k8s.io", _) if kind.ends_with("Template") || kind.ends_with("Pool") => {
+                Kind::MachineTemplate
+            }
+            ("infrastructure.cluster.x-k8s.io", "AzureManagedControlPlane") => Kind::MachineTemplate,
+            ("eksctl.io", "ClusterConfig") => Kind::Eksctl,
+            (terraform::TERRAFORM_PSEUDO_API_GROUP, _) if kind.ends_with("_cluster") => Kind::TerraformCluster,
+            (terraform::TERRAFORM_PSEUDO_API_GROUP, _) => Kind::TerraformPool,
+            ("karpenter.sh", "NodePool" | "Provisioner") => Kind::KarpenterNodePool,
+            ("kubeadm.k8s.io", "ClusterConfiguration" | "MasterConfiguration" | "InitConfiguration") => Kind::Kubeadm,
+            ("helm.toolkit.fluxcd.io", "HelmRelease")
+            | ("kustomize.toolkit.fluxcd.io", "Kustomization")
+            | ("argoproj.io", "Application" | "ApplicationSet") => Kind::ManifestGenerator,
+            _ if is_chart_or_template_installer(group, kind) => Kind::ManifestGenerator,
+            ("kind.x-k8s.io", "Cluster") => Kind::KindClusterConfig,
+            _ if is_irrelevant_to_upgrades(group, kind) => Kind::Irrelevant,
+            _ => Kind::Other,
+        }
+    }
+
+    /// Whether objects of this kind define pods or nodes, so that one such object is enough to build a scenario.
+    pub(crate) const fn defines_pods_or_nodes(self) -> bool {
+        match self {
+            Kind::Deployment
+            | Kind::ReplicaSet
+            | Kind::StatefulSet
+            | Kind::DaemonSet
+            | Kind::Job
+            | Kind::Pod
+            | Kind::Node
+            | Kind::KopsCluster
+            | Kind::KopsInstanceGroup
+            | Kind::CapiCluster
+            | Kind::CapiControlPlane
+            | Kind::CapiMachineGroup
+            | Kind::Eksctl
+            | Kind::TerraformCluster
+            | Kind::TerraformPool
+            | Kind::KarpenterNodePool
+            | Kind::Kubeadm
+            | Kind::KindClusterConfig => true,
+            Kind::Pdb
+            | Kind::Service
+            | Kind::Ingress
+            | Kind::Route
+            | Kind::RoutingConfig
+            | Kind::Hpa
+            | Kind::ScaledObject
+            | Kind::WebhookConfig
+            | Kind::ApiService
+            | Kind::PriorityClass
+            | Kind::Pvc
+            | Kind::PersistentVolume
+            | Kind::StorageClass
+            | Kind::Namespace
+            | Kind::LimitRange
+            | Kind::CronJob
+            | Kind::Quota
+            | Kind::ConfigMap
+            | Kind::MachineTemplate
+            | Kind::MachineHealthCheck
+            | Kind::Irrelevant
+            | Kind::ManifestGenerator
+            | Kind::KnownCustomResource
+            | Kind::Other => false,
+        }
+    }
+
+    /// Describes how the import treats this kind, for the summary.
+    pub(crate) fn describe_how_imported(self) -> &'static str {
+        match self {
+            Kind::Deployment
+            | Kind::ReplicaSet
+            | Kind::StatefulSet
+            | Kind::DaemonSet
+            | Kind::Pod
+            | Kind::Pdb
+            | Kind::Service
+            | Kind::Ingress
+            | Kind::Route
+            | Kind::RoutingConfig
+            | Kind::Hpa
+            | Kind::ScaledObject
+            | Kind::WebhookConfig
+            | Kind::ApiService
+            | Kind::PriorityClass
+            | Kind::Node
+            | Kind::Pvc
+            | Kind::PersistentVolume
+            | Kind::StorageClass
+            | Kind::Namespace
+            | Kind::LimitRange
+            | Kind::ConfigMap
+            | Kind::KopsCluster
+            | Kind::KopsInstanceGroup
+            | Kind::CapiCluster
+            | Kind::CapiControlPlane
+            | Kind::CapiMachineGroup
+            | Kind::MachineTemplate
+            | Kind::MachineHealthCheck
+            | Kind::Eksctl
+            | Kind::TerraformCluster
+            | Kind::TerraformPool
+            | Kind::KarpenterNodePool
+            | Kind::Kubeadm
+            | Kind::KindClusterConfig => "read",
+            Kind::Job => "read only if it has active pods",
+            Kind::CronJob => "skipped: schedules are not simulated",
+            Kind::Quota => "limits on pods, CPU and memory of a namespace",
+            Kind::Irrelevant => "skipped: does not affect an upgrade",
+            Kind::ManifestGenerator => "not rendered: its objects are missing",
+            Kind::KnownCustomResource => "read by a product profile",
+            Kind::Other => "not simulated: unknown kind",
+        }
+    }
+}
+
+/// Whether a kind deploys objects from a template, chart or repository, other than those of Flux and Argo CD.
+pub(crate) fn is_chart_or_template_installer(group: &str, kind: &str) -> bool {
+    matches!(
+        (group, kind),
+        ("template.openshift.io", "Template")
+            | ("helm.cattle.io", "HelmChart")
+            | ("fleet.cattle.io", "GitRepo")
+            | ("helm.crossplane.io", "Release")
+            | ("kappctrl.k14s.io", "App")
+            | ("packaging.carvel.dev", "PackageInstall")
+    )
+}
+
+/// The kinds that cannot change the outcome of an upgrade: an API group, and its kinds or `*` for every kind in the
+/// group.
+const IRRELEVANT_KINDS: [(&str, &str); 35] = [
+    // Identity, secrets and access control.
+    ("", "Secret ServiceAccount"),
+    ("authentication.k8s.io", "*"),
+    ("authorization.k8s.io", "*"),
+    ("bitnami.com", "*"),
+    ("cert-manager.io", "*"),
+    ("certificates.k8s.io", "*"),
+    ("extensions", "NetworkPolicy PodSecurityPolicy"),
+    ("external-secrets.io", "*"),
+    ("policy", "PodSecurityPolicy"),
+    ("rbac.authorization.k8s.io", "*"),
+    ("security.istio.io", "*"),
+    // State that controllers derive from the kinds that are simulated.
+    ("", "Binding ComponentStatus Endpoints Event PodTemplate"),
+    ("apps", "ControllerRevision"),
+    ("coordination.k8s.io", "*"),
+    ("discovery.k8s.io", "*"),
+    ("events.k8s.io", "*"),
+    // Network policy and configuration, which apply equally to all pods.
+    ("cilium.io", "*"),
+    ("gateway.networking.k8s.io", "BackendTLSPolicy ReferenceGrant"),
+    ("metallb.io", "IPAddressPool ServiceL2Status"),
+    ("networking.istio.io", "*"),
+    ("networking.k8s.io", "IPAddress NetworkPolicy ServiceCIDR"),
+    ("projectcalico.org", "*"),
+    // Monitoring configuration, which does not affect an upgrade.
+    ("monitoring.coreos.com", "PodMonitor Probe PrometheusRule ScrapeConfig ServiceMonitor"),
+    ("telemetry.istio.io", "*"),
+    // Machine and volume provisioning, which does not determine how many of them exist.
+    ("bootstrap.cluster.x-k8s.io", "*"),
+    ("infrastructure.cluster.x-k8s.io", "*"),
+    ("karpenter.azure.com", "*"),
+    ("karpenter.k8s.aws", "*"),
+    ("kops.k8s.io", "Keyset SSHCredential"),
+    ("snapshot.storage.k8s.io", "*"),
+    ("storage.k8s.io", "CSIDriver CSINode CSIStorageCapacity VolumeAttachment VolumeAttributesClass"),
+    // CRDs, GitOps sources and API server settings.
+    ("apiextensions.k8s.io", "*"),
+    ("flowcontrol.apiserver.k8s.io", "*"),
+    ("internal.apiserver.k8s.io", "*"),
+    ("source.toolkit.fluxcd.io", "*"),
+];
+
+fn is_irrelevant_to_upgrades(group: &str, kind: &str) -> bool {
+    IRRELEVANT_KINDS.iter().any(|(name, kinds)| *name == group && kinds.split(' ').any(|it| it == "*" || it == kind))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn same_kind_name_is_classified_by_its_api_group() {
+        let cluster = |group: &str| Kind::classify(group, "Cluster");
+        assert_eq!(cluster("kops.k8s.io"), Kind::KopsCluster);
+        assert_eq!(cluster("cluster.x-k8s.io"), Kind::CapiCluster);
+        assert_eq!(cluster("postgresql.cnpg.io"), Kind::Other);
+        assert_eq!(Kind::classify("rbac.authorization.k8s.io", "ClusterRole"), Kind::Irrelevant);
+        assert_eq!(Kind::classify("node.k8s.io", "RuntimeClass"), Kind::Other);
+        assert_eq!(Kind::classify("apps", "PodDisruptionBudget"), Kind::Other);
+        assert_eq!(Kind::classify("extensions", "Deployment"), Kind::Deployment);
+    }
+}

@@ -1,0 +1,272 @@
+//! Extracts objects from documents and lists, and applies the namespace, label and exclusion filters.
+
+pub(super) mod kinds;
+pub(super) mod lookup;
+pub(super) mod selector;
+
+use std::borrow::Cow;
+
+use super::sources::read::{Document, Files};
+use super::syntax::pattern::Pattern;
+use super::syntax::tree::{YamlRef, YamlValue};
+use crate::base::DynSort;
+use kinds::Kind;
+use selector::Selector;
+
+/// A Kubernetes object, or a tool's configuration with the same `apiVersion` and `kind` header.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Object<'a> {
+    pub(super) kind: Kind,
+    /// The `apiVersion` field.
+    pub(super) api_version: &'a str,
+    /// The `kind` field, spelled as in the manifest.
+    pub(super) kind_name: &'a str,
+    pub(super) name: &'a str,
+    /// `metadata.namespace`, or `default` if the manifest has none.
+    pub(super) namespace: &'a str,
+    pub(super) yaml: YamlRef<'a>,
+}
+
+impl<'a> Object<'a> {
+    /// The API group; empty for the core group.
+    pub(super) fn api_group(&self) -> &'a str {
+        self.api_version.rsplit_once('/').map_or("", |(group, _)| group)
+    }
+
+    /// The kind and name for messages, such as `Deployment shop/web`.
+    pub(super) fn display_name(&self) -> String {
+        match self.yaml.text_at("metadata.namespace") {
+            Some(namespace) => format!("{} {namespace}/{}", self.kind_name, self.name),
+            None => format!("{} {}", self.kind_name, self.name).trim_end().to_owned(),
+        }
+    }
+
+    /// The key that two definitions of the same object share.
+    pub(super) fn identity(&self) -> ObjectId<'a> {
+        let kops_cluster = || self.yaml.get("metadata.labels")?.field("kops.k8s.io/cluster")?.text();
+        let scope = if self.kind == Kind::KopsInstanceGroup {
+            // Instance groups of different kOps clusters reuse names.
+            kops_cluster().unwrap_or_default()
+        } else if matches!(self.kind, Kind::Other | Kind::KnownCustomResource | Kind::Irrelevant | Kind::RoutingConfig)
+        {
+            // Unrelated API groups reuse kind names such as `Cluster`.
+            self.api_group()
+        } else {
+            ""
+        };
+        ObjectId {
+            namespace: self.namespace,
+            kind: self.kind,
+            kind_name: self.kind_name,
+            name: self.name,
+            api_group_or_kops_cluster: scope,
+        }
+    }
+
+    /// Returns `metadata.labels`.
+    pub(super) fn labels(&self) -> Labels<'a> {
+        labels_at(self.yaml, "metadata.labels")
+    }
+
+    /// Returns the value of the annotation `name`.
+    pub(super) fn annotation(&self, name: &str) -> Option<&'a str> {
+        self.yaml.get("metadata.annotations")?.field(name)?.text()
+    }
+
+    /// Returns the kind and name of the first owner reference.
+    pub(super) fn owner_kind_and_name(&self) -> Option<(&'a str, &'a str)> {
+        let owner = self.yaml.items_at("metadata.ownerReferences").next()?;
+        Some((owner.text_at("kind")?, owner.text_at("name")?))
+    }
+}
+
+/// Identifies an object. The field order defines the order of objects in a scenario.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct ObjectId<'a> {
+    namespace: &'a str,
+    kind: Kind,
+    kind_name: &'a str,
+    name: &'a str,
+    api_group_or_kops_cluster: &'a str,
+}
+
+/// Label keys and values, in file order.
+pub(super) type Labels<'a> = Vec<(&'a str, &'a str)>;
+
+/// Reads the labels at a dotted path.
+pub(super) fn labels_at<'a>(yaml: YamlRef<'a>, path: &str) -> Labels<'a> {
+    let all = yaml.get(path).into_iter().flat_map(YamlRef::map_entries);
+    all.map(|(key, value)| (key, value.text().unwrap_or_default())).collect()
+}
+
+/// Filters that select the objects to import.
+#[derive(Clone, Debug, Default)]
+pub struct Wanted {
+    /// The namespaces to import, or empty for all. Cluster-scoped objects are always imported.
+    pub namespaces: Vec<String>,
+    /// Imports only the workloads whose labels match, like `kubectl --selector`.
+    pub selector: Option<Selector>,
+    /// Skips the objects whose file name, namespace or `NAMESPACE/NAME` matches one of these patterns.
+    pub exclude: Vec<Pattern>,
+}
+
+/// Returns the objects that pass the filters, sorted by [`ObjectId`] so that the order of the files does not affect the
+/// scenario. Several definitions of one object stay in file order.
+pub(super) fn filtered_sorted_objects<'a>(files: &'a Files, filters: &Wanted) -> Vec<Object<'a>> {
+    let mut all = FlattenedObjects::from_documents(&files.documents).objects;
+    all.retain(|object| filters.includes_object(object, &files.file_names[object.yaml.file_index as usize]));
+    all.dyn_sort_by_key(Object::identity);
+    all
+}
+
+/// Adds objects that a controller would create to those of the input, in the same order as [`filtered_sorted_objects`].
+pub(super) fn merge_with_generated_objects<'o, 'a>(
+    objects: &'o [Object<'a>],
+    mut generated: Vec<Object<'a>>,
+) -> Cow<'o, [Object<'a>]> {
+    if generated.is_empty() {
+        return Cow::Borrowed(objects);
+    }
+    generated.extend(objects);
+    generated.dyn_sort_by_key(Object::identity);
+    Cow::Owned(generated)
+}
+
+/// Whether a workload's pod template has no containers, as is typical of a kustomize patch.
+pub(super) fn template_lacks_containers(object: &Object<'_>) -> bool {
+    let templated = is_workload_kind(object.kind) && object.kind != Kind::Pod;
+    templated && object.yaml.items_at("spec.template.spec.containers").next().is_none()
+}
+
+impl Wanted {
+    fn includes_object(&self, object: &Object<'_>, file: &str) -> bool {
+        let named = format!("{}/{}", object.namespace, object.name);
+        let excluded = |pattern: &Pattern| [file, object.namespace, &named].iter().any(|text| pattern.fits(text));
+        // An object without `spec` may be truncated before its namespace. Keep it, so that the truncation is reported.
+        let has_default_namespace = is_namespaced(object.kind) && object.yaml.field("spec").is_some();
+        let namespace = object.yaml.text_at("metadata.namespace").is_none() && !has_default_namespace
+            || self.namespaces.is_empty()
+            || self.namespaces.iter().any(|name| name == object.namespace);
+        let selects = |selector: &Selector| !is_workload_kind(object.kind) || selector.fits(&object.labels());
+        namespace && self.selector.as_ref().is_none_or(selects) && !self.exclude.iter().any(excluded)
+    }
+}
+
+/// Whether objects of this kind are pods or have a pod template.
+pub(super) const fn is_workload_kind(kind: Kind) -> bool {
+    matches!(kind, Kind::Deployment | Kind::ReplicaSet | Kind::StatefulSet | Kind::DaemonSet | Kind::Job | Kind::Pod)
+}
+
+const fn is_namespaced(kind: Kind) -> bool {
+    is_workload_kind(kind)
+        || matches!(kind, Kind::Pdb | Kind::Service | Kind::Ingress | Kind::Route | Kind::Hpa | Kind::Pvc)
+}
+
+/// The `apiVersion` and `kind` that a typed list such as `PodList` gives to its items.
+type ListItemType<'a> = Option<(&'a str, &'a str)>;
+
+/// The objects in a set of documents, with all lists expanded.
+#[derive(Debug, Default)]
+pub(super) struct FlattenedObjects<'a> {
+    pub(super) objects: Vec<Object<'a>>,
+    /// Documents and list items that lack an `apiVersion` or a `kind`.
+    pub(super) untyped_documents: Vec<YamlRef<'a>>,
+    has_list: bool,
+}
+
+impl<'a> FlattenedObjects<'a> {
+    pub(super) fn from_documents(documents: &'a [Document]) -> FlattenedObjects<'a> {
+        let mut all = FlattenedObjects::default();
+        for Document { file_index: file, node } in documents {
+            all.add_object_or_list(YamlRef { file_index: *file, node }, None);
+        }
+        all
+    }
+
+    /// Whether the documents contain an object or a list of objects, which may be empty.
+    pub(super) fn is_manifest(&self) -> bool {
+        self.has_list || !self.objects.is_empty()
+    }
+
+    fn add_object_or_list(&mut self, yaml: YamlRef<'a>, list_item_type: ListItemType<'a>) {
+        if let YamlValue::List(_) = yaml.node.value {
+            return yaml
+                .list_items()
+                .filter(|item| item.text().is_none())
+                .for_each(|item| self.add_object_or_list(item, list_item_type));
+        }
+        let (api, word) = (yaml.text_at("apiVersion"), yaml.text_at("kind"));
+        if let Some(item_kind) = word.and_then(|word| word.strip_suffix("List"))
+            && yaml.node.child("items").is_some()
+        {
+            self.has_list = true;
+            let list_item_type = api.filter(|_| !item_kind.is_empty()).map(|api| (api, item_kind));
+            return yaml.items_at("items").for_each(|item| self.add_object_or_list(item, list_item_type));
+        }
+        let header = api.or(list_item_type.map(|(api, _)| api)).zip(word.or(list_item_type.map(|(_, word)| word)));
+        let Some((api, word)) = header.or_else(|| type_from_self_link(yaml)) else {
+            // Old kubectl versions print lists without `apiVersion` and `kind`. kubectl prints `kind: List` last, so a
+            // list with only `apiVersion` is truncated.
+            match api.is_none() && word.is_none() && yaml.field("items").is_some() {
+                true => yaml.items_at("items").for_each(|item| self.add_object_or_list(item, None)),
+                false => self.untyped_documents.push(yaml),
+            }
+            return;
+        };
+        let group = api.rsplit_once('/').map_or("", |(group, _)| group);
+        let name = yaml.text_at("metadata.name").unwrap_or_default();
+        let namespace = yaml.text_at("metadata.namespace").unwrap_or("default");
+        self.objects.push(Object {
+            kind: Kind::classify(group, word),
+            api_version: api,
+            kind_name: word,
+            name,
+            namespace,
+            yaml,
+        });
+    }
+}
+
+/// Derives `apiVersion` and `kind` from a `selfLink` such as `/apis/apps/v1/namespaces/default/deployments/web`.
+fn type_from_self_link<'a>(yaml: YamlRef<'a>) -> Option<(&'a str, &'a str)> {
+    const KINDS_BY_PLURAL: [(&str, &str); 9] = [
+        ("nodes", "Node"),
+        ("pods", "Pod"),
+        ("services", "Service"),
+        ("deployments", "Deployment"),
+        ("daemonsets", "DaemonSet"),
+        ("replicasets", "ReplicaSet"),
+        ("statefulsets", "StatefulSet"),
+        ("replicationcontrollers", "ReplicationController"),
+        ("poddisruptionbudgets", "PodDisruptionBudget"),
+    ];
+    let link = yaml.text_at("metadata.selfLink")?;
+    let path = link.strip_prefix("/apis/").or_else(|| link.strip_prefix("/api/"))?;
+    let kind =
+        path.split('/').rev().nth(1).and_then(|plural| KINDS_BY_PLURAL.iter().find(|(name, _)| *name == plural))?.1;
+    let end = path.find("/namespaces/").or_else(|| path.match_indices('/').rev().nth(1).map(|(yaml, _)| yaml))?;
+    Some((&path[..end], kind))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn summarize_parsed_objects(yaml: &str) -> Vec<String> {
+        let files = Files::of_text("all.yaml", yaml).expect("it is YAML");
+        let all = filtered_sorted_objects(&files, &Wanted::default());
+        all.iter().map(|object| format!("{:?} {}/{}", object.kind, object.namespace, object.name)).collect()
+    }
+
+    #[test]
+    fn lists_are_flattened_whether_or_not_their_items_have_a_kind() {
+        let typed = "kind: DeploymentList\napiVersion: apps/v1\nitems: [{metadata: {name: b, namespace: x}}, {metadata: {name: a}}]";
+        assert_eq!(summarize_parsed_objects(typed), ["Deployment default/a", "Deployment x/b"]);
+        let mixed =
+            "kind: List\nitems: [{kind: Pod, apiVersion: v1, metadata: {name: p}}]\n---\nkind: PodList\nitems: null\n";
+        assert_eq!(summarize_parsed_objects(mixed), ["Pod default/p"]);
+        let old = "metadata: {selfLink: /api/v1/pods}\nItems: [{name: m, selfLink: /api/v1/nodes/m, Spec: {}}, \
+                   {name: d, namespace: x, selfLink: /apis/apps/v1/namespaces/x/deployments/d, Spec: {}}]";
+        assert_eq!(summarize_parsed_objects(old), ["Node default/m", "Deployment x/d"]);
+    }
+}

@@ -1,0 +1,42 @@
+//! Reads label selectors from Kubernetes objects.
+
+pub use crate::config::selector::Selector;
+use crate::config::selector::{LabelRequirement, Operator};
+use crate::import::syntax::tree::YamlRef;
+
+impl Selector {
+    /// Reads a LabelSelector with `matchLabels` and `matchExpressions`. An empty selector matches everything.
+    pub(crate) fn from_label_selector(yaml: YamlRef<'_>) -> Selector {
+        let mut selector = Selector::from_label_map(yaml.field("matchLabels"));
+        selector.add_match_expressions(yaml.items_at("matchExpressions"));
+        selector
+    }
+
+    /// Reads a plain map of labels, such as a Service's `selector` or a `nodeSelector`.
+    pub(crate) fn from_label_map(yaml: Option<YamlRef<'_>>) -> Selector {
+        let rule = |(key, value): (&str, YamlRef<'_>)| LabelRequirement {
+            key: key.to_owned(),
+            operator: Operator::In(vec![value.text().unwrap_or_default().to_owned()]),
+        };
+        Selector { requirements: yaml.into_iter().flat_map(YamlRef::map_entries).map(rule).collect() }
+    }
+
+    /// Adds requirements of the form `{key, operator, values}`.
+    pub(crate) fn add_match_expressions<'a>(&mut self, expressions: impl Iterator<Item = YamlRef<'a>>) {
+        for at in expressions {
+            let values: Vec<String> =
+                at.items_at("values").filter_map(|value| Some(value.text()?.to_owned())).collect();
+            let number = || values.first().and_then(|value| value.parse().ok()).unwrap_or_default();
+            let test = match at.text_at("operator") {
+                Some("NotIn") => Operator::NotIn(values),
+                Some("Exists") => Operator::Exists,
+                Some("DoesNotExist") => Operator::DoesNotExist,
+                Some("Gt") => Operator::GreaterThan(number()),
+                Some("Lt") => Operator::LessThan(number()),
+                Some(_) | None => Operator::In(values),
+            };
+            self.requirements
+                .push(LabelRequirement { key: at.text_at("key").unwrap_or_default().to_owned(), operator: test });
+        }
+    }
+}

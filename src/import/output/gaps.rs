@@ -1,0 +1,158 @@
+//! Gaps: input that is not simulated and could hide a violation. Each becomes a `[[gap]]` table of the scenario.
+//!
+//! An id has no line number and no generated name, so that `--accept ID` survives edits and node replacements.
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+
+use serde::Serialize;
+
+use super::tables::{ScenarioTable, UnsupportedField, toml_string};
+use super::toml_output::format_location;
+use crate::import::message::{Message, code};
+use crate::import::objects::kinds::Kind;
+use crate::import::objects::{Object, Wanted};
+use crate::import::syntax::tree::Location;
+
+/// What a gap (unsimulated input) in a Kubernetes object is about. Determines the prefix of the gap's id.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum UnsimulatedPart<'a> {
+    /// An unsupported field with this name.
+    Field(&'a str),
+    /// A custom resource whose pods are not in the input.
+    OperatorPods,
+    /// A Gateway whose proxies are not in the input.
+    GatewayProxies,
+    /// The Service with this namespace and name, whose requests reach no pod.
+    PodlessService { namespace: &'a str, service: &'a str },
+}
+
+const NO_PODS_GAP_ID_PREFIX: &str = "no-pods";
+
+/// A part of the input that is not simulated and could hide a violation. `L` is its location: a [`Location`] while the
+/// scenario is built, and an optional `FILE:LINE` in the output.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Gap<L = Location> {
+    pub(crate) id: String,
+    pub(crate) message: String,
+    pub(crate) fix: String,
+    pub(crate) location: L,
+}
+
+/// A gap (unsimulated input) whose location is formatted for output.
+pub(crate) type ReportedUnsimulatedInput = Gap<Option<String>>;
+
+impl Gap {
+    /// Creates a gap (unsimulated input) located at the start of `object`.
+    pub(crate) fn for_object(subject: UnsimulatedPart<'_>, object: &Object<'_>, message: String, fix: &str) -> Gap {
+        let name = if object.kind == Kind::Node {
+            "nodes".to_owned()
+        } else if matches!(object.kind, Kind::Namespace | Kind::WebhookConfig) {
+            object.name.to_owned()
+        } else {
+            format!("{}/{}", object.namespace, object.name)
+        };
+        let id = match subject {
+            UnsimulatedPart::Field(field) => format!("field:{name}:{field}"),
+            UnsimulatedPart::OperatorPods => format!("operator:{name}:{}", object.kind_name),
+            UnsimulatedPart::GatewayProxies => format!("gateway:{name}"),
+            UnsimulatedPart::PodlessService { namespace, service } => {
+                format!("{NO_PODS_GAP_ID_PREFIX}:{namespace}/{service}")
+            }
+        };
+        Gap { id: replace_shell_special_chars(&id), message, fix: fix.to_owned(), location: object.yaml.location() }
+    }
+
+    /// Creates a gap (unsimulated input) for an unsupported upgrade setting of a node pool.
+    pub(crate) fn for_node_pool_setting(pool: &str, setting: &UnsupportedField, fix: &str) -> Gap {
+        let id = replace_shell_special_chars(&format!("pool:{pool}:{}", setting.field.replace(' ', "-")));
+        Gap { id, message: setting.reason.clone(), fix: fix.to_owned(), location: setting.location }
+    }
+
+    /// Replaces the reported location, to point at a field instead of the start of its object.
+    pub(crate) fn with_location(self, location: Location) -> Gap {
+        Gap { location, ..self }
+    }
+}
+
+/// Returns the prefix of the gap's id if the warning is also reported as a gap (unsimulated input).
+pub(crate) fn gap_id_prefix_for_warning(message: &Message) -> Option<&'static str> {
+    match message.code {
+        code::NOT_RENDERED => Some("unrendered"),
+        code::TERRAFORM => Some("terraform"),
+        code::DENIED => Some("denied"),
+        _ => None,
+    }
+}
+
+fn gap_from_warning(message: &Message) -> Option<ReportedUnsimulatedInput> {
+    let subject = strip_line_and_column(&message.place);
+    Some(Gap {
+        id: replace_shell_special_chars(&format!(
+            "{}:{}",
+            gap_id_prefix_for_warning(message)?,
+            subject.trim_start_matches("./").trim_end_matches('/')
+        )),
+        message: message.text.clone(),
+        fix: message.help.clone().unwrap_or_default(),
+        // For a kind that RBAC denied, `place` holds the kind instead of a file location.
+        location: (message.code != code::DENIED).then(|| message.place.clone()),
+    })
+}
+
+/// Removes the line and column from `FILE:LINE:COLUMN`.
+fn strip_line_and_column(place: &str) -> &str {
+    match place.rsplit_once(':') {
+        Some((rest, number)) if number.parse::<u32>().is_ok() => strip_line_and_column(rest),
+        Some(_) | None => place,
+    }
+}
+
+/// Returns the gaps (unsimulated input) of all warnings and tables, ordered by id. Gaps that share an id are merged
+/// into the first.
+pub(crate) fn collect_gaps(
+    messages: &[Message],
+    tables: &[ScenarioTable],
+    file_names: &[String],
+    filters: &Wanted,
+) -> Vec<ReportedUnsimulatedInput> {
+    // `--selector` leaves out workloads on purpose, but keeps their Services.
+    let is_wanted = |gap: &&Gap| filters.selector.is_none() || !gap.id.starts_with(NO_PODS_GAP_ID_PREFIX);
+    let in_objects = tables.iter().flat_map(|table| &table.unsimulated_inputs).filter(is_wanted).cloned();
+    let located = |Gap { id, message, fix, location }| Gap {
+        id,
+        message,
+        fix,
+        location: Some(format_location(location, file_names)),
+    };
+    let mut by_id: BTreeMap<String, (ReportedUnsimulatedInput, usize)> = BTreeMap::new();
+    for gap in messages.iter().filter_map(gap_from_warning).chain(in_objects.map(located)) {
+        by_id.entry(gap.id.clone()).and_modify(|(_, more)| *more += 1).or_insert((gap, 0));
+    }
+    let merged = |(gap, more): (ReportedUnsimulatedInput, usize)| match more {
+        0 => gap,
+        _ => Gap { message: format!("{} (and {more} more like it)", gap.message), ..gap },
+    };
+    by_id.into_values().map(merged).collect()
+}
+
+/// Renders the unsimulated input as `[[gap]]` tables in TOML.
+pub(crate) fn render_gaps_as_toml(gaps: &[ReportedUnsimulatedInput]) -> String {
+    let mut text = String::new();
+    for Gap { id, message, fix, location } in gaps {
+        text.push_str("\n[[gap]]\n");
+        for (key, value) in
+            [("id", Some(id)), ("message", Some(message)), ("fix", Some(fix)), ("location", location.as_ref())]
+        {
+            if let Some(value) = value {
+                let _ = writeln!(text, "{key} = {}", toml_string(value));
+            }
+        }
+    }
+    text
+}
+
+/// Replaces each character that a shell, or a comma-separated list, would interpret.
+fn replace_shell_special_chars(id: &str) -> String {
+    id.replace(|c: char| !c.is_ascii_alphanumeric() && !"-_./:".contains(c), "_")
+}

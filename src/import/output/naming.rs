@@ -1,0 +1,73 @@
+//! Converts object names into unique scenario names, which consist of lower-case letters, digits and dashes.
+
+use std::collections::BTreeSet;
+
+/// The maximum length of a name, which is that of a DNS label. Source: RFC 1123.
+const MAX_NAME_LENGTH: usize = 63;
+
+/// Allocates names that are unique DNS labels.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct UniqueNameAllocator {
+    used_names: BTreeSet<String>,
+}
+
+impl UniqueNameAllocator {
+    /// Creates an allocator that never returns one of the `taken` names.
+    pub(crate) fn with_reserved(taken: &[&str]) -> UniqueNameAllocator {
+        UniqueNameAllocator { used_names: taken.iter().map(|name| (*name).to_owned()).collect() }
+    }
+
+    /// Allocates the first unused name in `candidates`. If all are in use, appends a number to the last one.
+    pub(crate) fn allocate_first_unused(&mut self, candidates: &[&str]) -> String {
+        let labels: Vec<String> = candidates.iter().map(|name| to_dns_label(name)).collect();
+        let free = labels.iter().find(|name| !self.used_names.contains(*name)).cloned();
+        let name = free.unwrap_or_else(|| {
+            let last = labels.last().map_or("x", String::as_str);
+            let numbered = |number: u32| {
+                let end = format!("-{number}");
+                format!("{}{end}", last[..last.len().min(MAX_NAME_LENGTH - end.len())].trim_end_matches('-'))
+            };
+            (2..).map(numbered).find(|name| !self.used_names.contains(name)).unwrap_or_default()
+        });
+        self.used_names.insert(name.clone());
+        name
+    }
+}
+
+/// Converts a text to a DNS label. Returns `x` if it contains no ASCII letter or digit.
+pub(crate) fn to_dns_label(text: &str) -> String {
+    let mut label = String::new();
+    for c in text.chars().map(|c| c.to_ascii_lowercase()) {
+        if c.is_ascii_alphanumeric() {
+            label.push(c);
+        } else if !label.is_empty() && !label.ends_with('-') {
+            label.push('-');
+        }
+    }
+    label.truncate(MAX_NAME_LENGTH);
+    let kept = label.trim_end_matches('-').len();
+    label.truncate(kept);
+    if label.is_empty() { "x".to_owned() } else { label }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn allocated_names_are_unique_dns_labels() {
+        let mut names = UniqueNameAllocator::with_reserved(&["masters"]);
+        assert_eq!(names.allocate_first_unused(&["web", "shop-web"]), "web");
+        assert_eq!(names.allocate_first_unused(&["web", "shop-web"]), "shop-web");
+        assert_eq!(names.allocate_first_unused(&["web", "shop-web"]), "shop-web-2");
+        assert_eq!(names.allocate_first_unused(&["masters"]), "masters-2");
+        assert_eq!(names.allocate_first_unused(&["Größe.v1_x-"]), "gr-e-v1-x");
+        let long = "a".repeat(90);
+        assert_eq!(
+            (names.allocate_first_unused(&[&long]).len(), names.allocate_first_unused(&[&long]).len()),
+            (63, 63)
+        );
+        assert_eq!(to_dns_label("${NAME}"), "name");
+        assert_eq!(to_dns_label("--"), "x");
+    }
+}

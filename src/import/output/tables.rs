@@ -1,0 +1,138 @@
+//! The in-memory form of the scenario being built: TOML tables, their `key = value` lines, and the origin of each
+//! value.
+
+use std::fmt::Display;
+
+use super::gaps::Gap;
+use crate::config::printed::printed_value;
+use crate::config::{Place, Value as TomlValue, ValueKind};
+use crate::import::syntax::tree::Location;
+
+/// The source of a value in an imported scenario.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Origin {
+    /// Read from this location in the input.
+    Taken(Location),
+    /// Assumed for this reason, because the input does not specify it.
+    Guessed(String),
+    /// Set by this command-line option.
+    Asked(&'static str),
+}
+
+impl Origin {
+    /// Marks a value as assumed for `reason`.
+    pub(crate) fn assumed(reason: impl Into<String>) -> Origin {
+        Origin::Guessed(reason.into())
+    }
+}
+
+/// A value together with its source: read from the input, assumed, or set by an option.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Sourced<T> {
+    pub(crate) value: T,
+    pub(crate) origin: Origin,
+}
+
+impl<T> Sourced<T> {
+    pub(crate) fn from_input(value: T, location: Location) -> Sourced<T> {
+        Sourced { value, origin: Origin::Taken(location) }
+    }
+
+    pub(crate) fn assumed(value: T, reason: impl Into<String>) -> Sourced<T> {
+        Sourced { value, origin: Origin::assumed(reason) }
+    }
+}
+
+/// One `key = value` line of a scenario table, with its origin.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct TomlLine {
+    /// The TOML key, which may be dotted.
+    pub(crate) key: String,
+    /// The value, formatted as TOML.
+    pub(crate) value: String,
+    pub(crate) origin: Origin,
+}
+
+/// A field of the input that is not simulated.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct UnsupportedField {
+    /// The name of the field in the Kubernetes object.
+    pub(crate) field: String,
+    /// Why the field is not simulated, or how the simulation differs as a result.
+    pub(crate) reason: String,
+    pub(crate) location: Location,
+}
+
+/// A TOML table of the scenario.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct ScenarioTable {
+    /// The header, such as `[cluster]` or `[[node_pool]]`. Empty for the top-level table.
+    pub(crate) header: String,
+    /// The Kubernetes object that a workload's table stands for, as `KIND NAMESPACE/NAME`.
+    pub(crate) object: Option<String>,
+    pub(crate) lines: Vec<TomlLine>,
+    pub(crate) unsupported_fields: Vec<UnsupportedField>,
+    /// Unsimulated input that could hide a violation, unlike the merely listed unsupported fields. Written at the end
+    /// of the scenario.
+    pub(crate) unsimulated_inputs: Vec<Gap>,
+    /// An explanation and a suggested TOML line, both written as comments.
+    pub(crate) hint: Option<(String, String)>,
+}
+
+impl ScenarioTable {
+    pub(crate) fn new(header: impl Into<String>) -> ScenarioTable {
+        ScenarioTable { header: header.into(), ..ScenarioTable::default() }
+    }
+
+    /// Appends a `key = value` line. `value` must format as valid TOML.
+    pub(crate) fn add_line(&mut self, key: &str, value: impl Display, origin: Origin) {
+        self.lines.push(TomlLine { key: key.to_owned(), value: value.to_string(), origin });
+    }
+
+    /// Appends a `key = value` line whose value was read from the input at `location`.
+    pub(crate) fn add_from_input(&mut self, key: &str, value: impl Display, location: Location) {
+        self.add_line(key, value, Origin::Taken(location));
+    }
+
+    /// Appends a `key = value` line whose value is assumed for `reason`.
+    pub(crate) fn add_assumed(&mut self, key: &str, value: impl Display, reason: impl Into<String>) {
+        self.add_line(key, value, Origin::assumed(reason));
+    }
+
+    /// Appends a `key = value` line for a number whose source is already recorded.
+    pub(crate) fn add_sourced_number(&mut self, key: &str, number: &Sourced<u32>) {
+        self.add_line(key, number.value, number.origin.clone());
+    }
+
+    /// Lists a field of the input as not simulated.
+    pub(crate) fn add_unsupported_field(&mut self, field: &str, reason: impl Into<String>, location: Location) {
+        self.unsupported_fields.push(UnsupportedField { field: field.to_owned(), reason: reason.into(), location });
+    }
+
+    /// Whether the table sets this key.
+    pub(crate) fn has_key(&self, key: &str) -> bool {
+        self.lines.iter().any(|row| row.key == key)
+    }
+}
+
+/// Formats a text as a TOML string.
+pub(crate) fn toml_string(text: &str) -> String {
+    printed_value(&TomlValue { kind: ValueKind::String(text.to_owned()), place: Place::Nowhere })
+}
+
+/// Formats seconds as a TOML duration string, such as `"30s"`.
+pub(crate) fn toml_seconds(count: u64) -> String {
+    format!("\"{count}s\"")
+}
+
+/// The longest array that is written on one line, in bytes.
+const INLINE_ARRAY_MAX_BYTES: usize = 80;
+
+/// Formats TOML values as an array: on one line if it is short, otherwise one value per line.
+pub(crate) fn toml_array(values: impl Iterator<Item = String>) -> String {
+    let values: Vec<String> = values.collect();
+    match values.join(", ") {
+        inline if inline.len() <= INLINE_ARRAY_MAX_BYTES => format!("[{inline}]"),
+        _ => format!("[\n  {},\n]", values.join(",\n  ")),
+    }
+}

@@ -1,0 +1,87 @@
+//! Renders a scenario as TOML. A comment gives the origin of each value, in fixed wording that `grep` can find.
+
+use std::fmt::Write;
+
+use super::tables::{Origin, ScenarioTable, TomlLine, UnsupportedField, toml_string};
+use crate::config::escaped;
+use crate::import::syntax::tree::Location;
+
+/// The maximum width of a line with a trailing comment. If it would be wider, the comment goes above the value.
+const MAX_LINE_WIDTH: usize = 110;
+
+/// The smallest request, in millicores or MiB, that a scenario accepts without a warning about the missing unit.
+const MIN_UNITLESS_RESOURCE_REQUEST: u32 = 10;
+
+/// The header of a scenario file, which explains the origin comments.
+const SCENARIO_HEADER: &str = "\
+# Written by `rollproof import`. Comments show the origin of each value:
+#   read FILE:LINE        the value comes from this line of the input
+#   assumed: REASON       the input does not specify the value; check it
+#   not simulated: FIELD  the input sets this field, but rollproof ignores it
+schema = 1
+";
+
+/// Renders all tables as TOML. `file_names` are the input's file names.
+pub(crate) fn render_scenario(tables: &[ScenarioTable], file_names: &[String]) -> String {
+    let mut text = SCENARIO_HEADER.to_owned();
+    for table in tables {
+        if !table.header.is_empty() {
+            text.push('\n');
+            let _ = writeln!(text, "{}", table.header);
+            if let Some(object) = &table.object {
+                let _ = writeln!(text, "object = {}", toml_string(object));
+            }
+        }
+        table.lines.iter().for_each(|row| write_line_with_origin_comment(&mut text, row, file_names));
+        if let Some((reason, line)) = &table.hint {
+            let _ = writeln!(text, "# {reason}\n# {line}");
+        }
+        for lost in &table.unsupported_fields {
+            let _ = writeln!(text, "# {}", unsupported_field_comment(lost, file_names));
+        }
+    }
+    text
+}
+
+fn write_line_with_origin_comment(text: &mut String, row: &TomlLine, file_names: &[String]) {
+    let line = format!("{} = {}", row.key, value_with_unit(row));
+    let origin = match &row.origin {
+        Origin::Taken(spot) => format!("read {}", format_location(*spot, file_names)),
+        Origin::Guessed(reason) => format!("assumed: {}", escaped(reason)),
+        Origin::Asked(option) => format!("set by {option}"),
+    };
+    let _ = match line.chars().count() + origin.chars().count() + 4 > MAX_LINE_WIDTH {
+        true => writeln!(text, "# {origin}\n{line}"),
+        false => writeln!(text, "{line}  # {origin}"),
+    };
+}
+
+/// The value of a scenario line as TOML. Small amounts of CPU and memory get a unit, without which a scenario gets a
+/// warning.
+fn value_with_unit(row: &TomlLine) -> String {
+    let unit = match row.key.rsplit('.').next() {
+        Some("cpu") => "m",
+        Some("memory") => "Mi",
+        Some(_) | None => return row.value.clone(),
+    };
+    match row.value.parse::<u32>() {
+        Ok(amount @ 1..MIN_UNITLESS_RESOURCE_REQUEST) => format!("\"{amount}{unit}\""),
+        Ok(_) | Err(_) => row.value.clone(),
+    }
+}
+
+/// Formats the `not simulated:` comment for an unsupported field.
+pub(crate) fn unsupported_field_comment(field: &UnsupportedField, file_names: &[String]) -> String {
+    format!(
+        "not simulated: {} ({}): {}",
+        escaped(&field.field),
+        format_location(field.location, file_names),
+        escaped(&field.reason)
+    )
+}
+
+/// Formats a location as `FILE:LINE`.
+pub(crate) fn format_location(location: Location, file_names: &[String]) -> String {
+    let name = file_names.get(location.file as usize).map_or("", String::as_str);
+    format!("{}:{}", escaped(name), location.line)
+}

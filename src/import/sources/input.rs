@@ -1,0 +1,78 @@
+//! Combines the sources of an import: files, rendered directories and a live cluster.
+
+use std::collections::BTreeSet;
+use std::io::Read;
+use std::path::PathBuf;
+use std::sync::atomic::AtomicBool;
+
+use super::live;
+use super::read::Files;
+use super::render::HelmOrKustomizeDir;
+use crate::import::message::Unusable;
+use crate::import::syntax::pattern::Pattern;
+use crate::import::{facts, profiles};
+
+/// The sources that an import reads its objects from.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Input {
+    /// Files and directories, or `-` for standard input.
+    pub paths: Vec<PathBuf>,
+    /// Files whose path matches one of these patterns are not opened.
+    pub exclude: Vec<Pattern>,
+    /// The kubeconfig context of a live cluster to read with `kubectl`.
+    pub context: Option<String>,
+    /// Whether to render paths that are kustomizations or Helm charts with `kustomize` or `helm`.
+    pub render: bool,
+    /// The facts file. Without one, a [`FACTS_FILE`](crate::import::FACTS_FILE) among `paths` or directly in one of their
+    /// directories is read.
+    pub facts: Option<PathBuf>,
+    /// Product profiles to use in addition to the shipped ones.
+    pub profiles: Vec<PathBuf>,
+}
+
+impl Input {
+    /// Reads every source. Setting `stop` kills a running kubectl, kustomize or helm.
+    ///
+    /// # Errors
+    /// Lists each source that cannot be read. A kind that the cluster refuses to list is a warning, not an error.
+    pub fn read(&self, stdin: &mut dyn Read, stop: &AtomicBool) -> Result<Files, Unusable> {
+        let facts_file = match &self.facts {
+            Some(path) => Some(path.clone()),
+            None => facts::find_facts_file(&self.paths, &self.exclude)?,
+        };
+        let is_facts = |path: &PathBuf| facts::is_facts_file(path) || self.facts.as_ref() == Some(path);
+        let (mut plain, mut renderable, mut seen) = (Vec::new(), Vec::new(), BTreeSet::new());
+        for path in self.paths.iter().filter(|path| !is_facts(path) && seen.insert(*path)) {
+            match self.render.then(|| HelmOrKustomizeDir::detect(path)).flatten() {
+                Some(directory) => renderable.push(directory),
+                None => plain.push(path.clone()),
+            }
+        }
+        let mut files = Files::read_without_validation(&plain, stdin, &self.exclude);
+        for directory in renderable {
+            match directory.render_manifests(stop) {
+                Ok(manifests) => files.parse_file_contents(directory.rendered_output_label(), manifests, true),
+                Err(error) => files.messages.push(error),
+            }
+        }
+        if let Some(Err(error)) =
+            self.context.as_ref().map(|context| live::read_live_cluster(context, &mut files, stop))
+        {
+            files.messages.push(error);
+        }
+        let files = self
+            .profiles
+            .iter()
+            .fold(files.run_cross_file_checks(), |files, path| profiles::read_profile_file(files, path));
+        match facts_file {
+            Some(path) => facts::read_facts_file(files, &path),
+            None => files,
+        }
+    }
+
+    /// Whether any of the paths is a kustomization or a Helm chart, which `render` applies to.
+    pub fn has_renderable_path(&self) -> bool {
+        self.paths.iter().any(|path| HelmOrKustomizeDir::detect(path).is_some())
+    }
+}

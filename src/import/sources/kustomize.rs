@@ -1,0 +1,155 @@
+//! The role that kustomizations give to the other input files. Kustomizations are not built: this module only
+//! prevents their patches and overlays from being mistaken for complete or conflicting objects.
+
+use std::collections::BTreeSet;
+use std::path::{Component, Path, PathBuf};
+
+use crate::import::message::Message;
+use crate::import::syntax::tree::{YamlRef, YamlValue};
+use crate::import::syntax::unrendered;
+
+/// The first line of the kustomization that `advise --patch` writes.
+pub(crate) const PATCH_KUSTOMIZATION_HEADER: &str = "# Add this folder to `components` in your kustomization.yaml.";
+/// [`PATCH_KUSTOMIZATION_HEADER`] as version 0.1.0 wrote it.
+const LEGACY_PATCH_HEADER: &str = "# Name this folder under `components` of your kustomization.";
+
+/// The file names that kustomize looks for in a directory.
+pub(crate) const KUSTOMIZATION_FILE_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+
+/// Fields that list files or directories with complete objects.
+const KUSTOMIZE_RESOURCE_LIST_FIELDS: [&str; 3] = ["resources", "bases", "components"];
+/// Fields that list patch files, either as a path or as a mapping with `path`.
+const KUSTOMIZE_PATCH_LIST_FIELDS: [&str; 3] = ["patches", "patchesStrategicMerge", "patchesJson6902"];
+
+/// A parsed kustomization file. Paths are normalized and relative to the working directory.
+#[derive(Clone, Debug)]
+pub(crate) struct Kustomization {
+    file: PathBuf,
+    resources: Vec<PathBuf>,
+    patches: Vec<PathBuf>,
+    /// Whether the kustomization has no field that changes or generates objects.
+    only_lists_resources: bool,
+    /// Whether `advise --patch` wrote the kustomization.
+    is_written_by_advise: bool,
+    /// The warning to report if the kustomization needs `kustomize build`.
+    warning: Message,
+}
+
+impl Kustomization {
+    /// Interprets a document as a kustomization, if it is one. `name` and `text` are those of its file.
+    pub(crate) fn from_document(document: YamlRef<'_>, name: &str, text: &str) -> Option<Kustomization> {
+        let YamlValue::Map(_) = document.node.value else { return None };
+        let file = normalize_path(Path::new(name));
+        let is_kustomization = match (document.text_at("apiVersion"), document.text_at("kind")) {
+            (Some(api), _) => api.starts_with("kustomize.config.k8s.io/"),
+            (None, Some(kind)) => matches!(kind, "Kustomization" | "Component"),
+            (None, None) => KUSTOMIZATION_FILE_NAMES.iter().any(|known| file.ends_with(known)),
+        };
+        if !is_kustomization {
+            return None;
+        }
+        let folder = Path::new(name).parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        let paths = |fields: &[&str]| {
+            let entries = fields.iter().flat_map(|field| document.items_at(field));
+            let paths = entries.filter_map(|entry| entry.text().or_else(|| entry.text_at("path")));
+            paths.map(|path| normalize_path(&folder.join(path))).collect()
+        };
+        let is_neutral = |key: &str| matches!(key, "apiVersion" | "kind" | "metadata" | "resources");
+        let line = document.node.line;
+        Some(Kustomization {
+            file,
+            resources: paths(&KUSTOMIZE_RESOURCE_LIST_FIELDS),
+            patches: paths(&KUSTOMIZE_PATCH_LIST_FIELDS),
+            only_lists_resources: document.map_entries().all(|(key, _)| is_neutral(key)),
+            is_written_by_advise: [PATCH_KUSTOMIZATION_HEADER, LEGACY_PATCH_HEADER]
+                .iter()
+                .any(|header| text.starts_with(header)),
+            warning: unrendered::kustomization_warning(&format!("{name}:{line}"), &folder.display().to_string()),
+        })
+    }
+
+    fn folder(&self) -> &Path {
+        self.file.parent().unwrap_or(Path::new(""))
+    }
+
+    /// Whether `kustomize build` would produce anything other than local files that are in `files_already_read`.
+    fn needs_kustomize_build(&self, files_already_read: &BTreeSet<&Path>) -> bool {
+        let is_local =
+            |resource: &PathBuf| resource.starts_with(self.folder()) && files_already_read.contains(resource.as_path());
+        !(self.only_lists_resources && self.resources.iter().all(is_local))
+    }
+}
+
+/// How the kustomizations in the input use a file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum KustomizeRole {
+    /// No unbuilt kustomization affects the file.
+    Standalone,
+    /// The file belongs to a directory whose objects an unbuilt kustomization may rename or change.
+    Overlaid {
+        /// The innermost directory that contains the file and has an unbuilt kustomization.
+        folder: PathBuf,
+        /// Whether a kustomization lists the file as a resource, so that it cannot be a patch.
+        is_resource: bool,
+    },
+    /// A kustomization lists the file as a patch.
+    Patch,
+    /// `advise --patch` wrote the file.
+    WrittenByAdvise,
+}
+
+/// The kustomize role of each input file, and the warnings about unbuilt kustomizations.
+pub(crate) struct FileRoles {
+    /// How the kustomizations use each input file, by file index.
+    pub(crate) roles: Vec<KustomizeRole>,
+    /// One warning for each kustomization that needs a build.
+    pub(crate) warnings: Vec<Message>,
+}
+
+/// Determines how the kustomizations use each file in `file_names`, for example as a patch.
+pub(crate) fn assign_kustomize_roles(kustomizations: &[Kustomization], file_names: &[String]) -> FileRoles {
+    let files: Vec<PathBuf> = file_names.iter().map(|name| normalize_path(Path::new(name))).collect();
+    let read: BTreeSet<&Path> = files.iter().map(PathBuf::as_path).collect();
+    let [mut advice, mut patches, mut resources, mut folders] = [const { BTreeSet::<&Path>::new() }; 4];
+    let mut warnings = Vec::new();
+    for kustomization in kustomizations {
+        let listed = kustomization.resources.iter().map(PathBuf::as_path);
+        let own_patches = kustomization.patches.iter().map(PathBuf::as_path);
+        if kustomization.is_written_by_advise {
+            let own_files = listed.chain(own_patches).chain([kustomization.file.as_path()]);
+            advice.extend(own_files.filter(|file| file.parent() == Some(kustomization.folder())));
+            continue;
+        }
+        resources.extend(listed.clone());
+        if kustomization.needs_kustomize_build(&read) {
+            patches.extend(own_patches);
+            folders.extend(listed.filter(|path| !read.contains(path)).chain([kustomization.folder()]));
+            warnings.push(kustomization.warning.clone());
+        }
+    }
+    let role = |file: &PathBuf| {
+        let is_resource = resources.contains(file.as_path());
+        match file.ancestors().find(|folder| folders.contains(folder)) {
+            _ if advice.contains(file.as_path()) && !is_resource => KustomizeRole::WrittenByAdvise,
+            _ if patches.contains(file.as_path()) && !is_resource => KustomizeRole::Patch,
+            Some(folder) => KustomizeRole::Overlaid { folder: folder.to_owned(), is_resource },
+            None => KustomizeRole::Standalone,
+        }
+    };
+    FileRoles { roles: files.iter().map(role).collect(), warnings }
+}
+
+/// Removes `.` and resolves `..` without consulting the file system.
+fn normalize_path(path: &Path) -> PathBuf {
+    let mut result = PathBuf::new();
+    for component in path.components() {
+        match component {
+            Component::CurDir => {}
+            Component::ParentDir if result.file_name().is_some() => {
+                result.pop();
+            }
+            other => result.push(other),
+        }
+    }
+    result
+}

@@ -1,0 +1,151 @@
+//! Splits kubectl's Lists into one document per object. The Lists are never saved, so locations must name the object.
+
+use std::collections::BTreeSet;
+
+use crate::import::sources::read::{Document, Files};
+use crate::import::syntax::parse::parse_manifest_file;
+use crate::import::syntax::tree::{YamlNode, YamlRef, YamlValue};
+
+/// The file name prefix of live objects in locations, as in `<cluster>/Deployment/shop/web:12`. The line number is that
+/// of `kubectl get deployment web -n shop -o json`.
+pub(super) const CLUSTER_FILE_NAME: &str = "<cluster>";
+
+/// Cluster API puts this annotation on the Nodes that it manages, and the same label on a cluster's objects.
+const CAPI_CLUSTER_NAME_KEY: &str = "cluster.x-k8s.io/cluster-name";
+/// The Node annotation that holds the namespace of the cluster's Cluster API objects.
+const CAPI_CLUSTER_NAMESPACE_ANNOTATION: &str = "cluster.x-k8s.io/cluster-namespace";
+
+/// The error when kubectl prints something other than one complete List.
+#[derive(Debug)]
+pub(super) struct NotAKubernetesList;
+
+/// Parses each of kubectl's outputs as a JSON `List`, and adds its items to `files`.
+pub(super) fn add_list_items(files: &mut Files, kubectl_outputs: Vec<Vec<u8>>) -> Result<(), NotAKubernetesList> {
+    let mut objects = Vec::new();
+    for list in kubectl_outputs {
+        objects.extend(parse_list_items(list).ok_or(NotAKubernetesList)?);
+    }
+    let own_cluster = objects.iter().find_map(|node| CapiClusterId::from_node_annotations(root_yaml_ref(node)));
+    objects.retain(|node| !describes_another_cluster(root_yaml_ref(node), own_cluster.as_ref()));
+    for mut node in objects {
+        let parts = ["kind", "metadata.namespace", "metadata.name"].map(|path| root_yaml_ref(&node).text_at(path));
+        let name = std::iter::once(CLUSTER_FILE_NAME).chain(parts.into_iter().flatten()).collect::<Vec<_>>().join("/");
+        let lines_before = node.line.saturating_sub(1);
+        shift_line_numbers(&mut node, lines_before);
+        files.documents.push(Document { file_index: files.file_names.len() as u32, node });
+        files.file_names.push(name);
+    }
+    Ok(())
+}
+
+fn root_yaml_ref(node: &YamlNode) -> YamlRef<'_> {
+    YamlRef { file_index: 0, node }
+}
+
+fn parse_list_items(output: Vec<u8>) -> Option<Vec<YamlNode>> {
+    let parsed = parse_manifest_file(CLUSTER_FILE_NAME, &String::from_utf8(output).ok()?).ok()?;
+    let [list] = <[YamlNode; 1]>::try_from(parsed.documents).ok()?;
+    let YamlValue::Map(entries) = list.value else { return None };
+    let YamlValue::List(items) = entries.into_iter().find(|(key, _)| &**key == "items")?.1.value else { return None };
+    Some(items)
+}
+
+fn shift_line_numbers(node: &mut YamlNode, lines_before: u32) {
+    node.line = node.line.saturating_sub(lines_before);
+    match &mut node.value {
+        YamlValue::Scalar { .. } => {}
+        YamlValue::List(items) => items.iter_mut().for_each(|item| shift_line_numbers(item, lines_before)),
+        YamlValue::Map(entries) => entries.iter_mut().for_each(|(_, value)| shift_line_numbers(value, lines_before)),
+    }
+}
+
+fn api_group(object: YamlRef<'_>) -> &str {
+    object.text_at("apiVersion").and_then(|api| api.rsplit_once('/')).map_or("", |(group, _)| group)
+}
+
+/// Identifies a Cluster API `Cluster`.
+struct CapiClusterId {
+    namespace: String,
+    name: String,
+}
+
+impl CapiClusterId {
+    fn from_node_annotations(object: YamlRef<'_>) -> Option<CapiClusterId> {
+        let annotations = object.get("metadata.annotations").filter(|_| object.text_at("kind") == Some("Node"))?;
+        let text = |key| Some(annotations.field(key)?.text()?.to_owned());
+        Some(CapiClusterId { namespace: text(CAPI_CLUSTER_NAMESPACE_ANNOTATION)?, name: text(CAPI_CLUSTER_NAME_KEY)? })
+    }
+}
+
+/// Whether a Cluster API object belongs to a cluster other than `imported_cluster`, the one being imported. A
+/// management cluster stores such definitions, and upgrading it does not touch them.
+fn describes_another_cluster(object: YamlRef<'_>, imported_cluster: Option<&CapiClusterId>) -> bool {
+    if !api_group(object).ends_with("cluster.x-k8s.io") {
+        return false;
+    }
+    let cluster = match object.text_at("kind") {
+        Some("Cluster") => object.text_at("metadata.name"),
+        _ => object
+            .text_at("spec.clusterName")
+            .or_else(|| object.get("metadata.labels")?.field(CAPI_CLUSTER_NAME_KEY)?.text()),
+    };
+    imported_cluster.is_none_or(|imported_cluster| {
+        object.text_at("metadata.namespace") != Some(&imported_cluster.namespace)
+            || cluster.is_some_and(|name| name != imported_cluster.name)
+    })
+}
+
+/// The kinds that own a pod, a workload or a PodDisruptionBudget, each as `Kind.group`.
+pub(super) fn workload_owner_kinds(documents: &[Document]) -> BTreeSet<String> {
+    let is_owned_kind =
+        |object: &YamlRef<'_>| object.text_at("kind") == Some("Pod") || matches!(api_group(*object), "apps" | "policy");
+    let objects = documents.iter().map(|document| root_yaml_ref(&document.node)).filter(is_owned_kind);
+    let owners = objects.flat_map(|object| object.items_at("metadata.ownerReferences"));
+    owners.filter_map(|owner| Some(format!("{}.{}", owner.text_at("kind")?, api_group(owner)))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn files_from_items(items: &[Value]) -> Files {
+        let mut files = Files::default();
+        let list = json!({ "apiVersion": "v1", "items": items, "kind": "List" });
+        add_list_items(&mut files, vec![format!("{list:#}").into_bytes()]).unwrap();
+        files
+    }
+
+    fn document_names(files: &Files) -> Vec<&str> {
+        files.documents.iter().map(|document| files.file_names[document.file_index as usize].as_str()).collect()
+    }
+
+    #[test]
+    fn line_numbers_count_from_the_start_of_each_object() {
+        let pod = |name| json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": name, "namespace": "x" } });
+        let files = files_from_items(&[pod("a"), pod("b")]);
+        assert_eq!(document_names(&files), ["<cluster>/Pod/x/a", "<cluster>/Pod/x/b"]);
+        assert_eq!(root_yaml_ref(&files.documents[1].node).get("metadata.name").unwrap().location().line, 5);
+    }
+
+    #[test]
+    fn empty_or_truncated_kubectl_output_is_rejected() {
+        for output in ["", "{}", r#"{"apiVersion": "v1", "items": [{"kind": "Pod"}"#] {
+            assert!(add_list_items(&mut Files::default(), vec![output.into()]).is_err(), "{output}");
+        }
+    }
+
+    #[test]
+    fn a_management_cluster_keeps_only_its_own_cluster_api_definition() {
+        let cluster = |name| {
+            let metadata = json!({ "name": name, "namespace": "fleet" });
+            json!({ "apiVersion": "cluster.x-k8s.io/v1beta1", "kind": "Cluster", "metadata": metadata })
+        };
+        let metadata = json!({ "name": "n", "annotations": { CAPI_CLUSTER_NAME_KEY: "hub", CAPI_CLUSTER_NAMESPACE_ANNOTATION: "fleet" } });
+        let node = json!({ "apiVersion": "v1", "kind": "Node", "metadata": metadata });
+        assert!(document_names(&files_from_items(&[cluster("edge"), cluster("hub")])).is_empty());
+        let self_managed = files_from_items(&[cluster("edge"), cluster("hub"), node]);
+        assert_eq!(document_names(&self_managed), ["<cluster>/Cluster/fleet/hub", "<cluster>/Node/n"]);
+    }
+}

@@ -1,0 +1,225 @@
+//! The kubectl calls, and what their errors mean.
+//!
+//! With several resources and `-o json`, `kubectl get` prints the objects that it could list, reports the other
+//! resources on stderr and exits 1. Source: kubectl `pkg/cmd/get/get.go`, `Run` and `printGeneric`.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use super::resources::{self, ApiResource, DiscoveredResources};
+use crate::base::Version;
+use crate::import::message::{Message, code};
+use crate::import::sources::subprocess::{self, ProgramOutput};
+use crate::import::syntax::versions::parse_version_and_has_patch;
+
+/// Limit for each HTTP request; kubectl lists in pages. Estimate: many times what a loaded API server needs for one
+/// page.
+const REQUEST_TIMEOUT_FLAG: &str = "--request-timeout=30s";
+/// Time limit for the first kubectl call. The request timeout does not cover a credential plugin that waits for a
+/// login. Estimate.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(120);
+/// Time limit for each kubectl call after the first. Estimate: enough for 150,000 pods.
+const CALL_TIMEOUT: Duration = Duration::from_secs(1800);
+
+/// The prefix of an error that the API server returned. The rest of the line can quote an object.
+const SERVER_ERROR_PREFIX: &str = "Error from server";
+/// Prefixes of errors about the connection or the login, which never quote an object.
+const CONNECTION_ERRORS: [&str; 3] =
+    ["Unable to connect to the server", "The connection to the server", "error: You must be logged in"];
+/// The text in kubectl's error output that precedes the aggregated APIs that did not answer, each as `GROUP/VERSION:
+/// cause`.
+const INCOMPLETE_DISCOVERY_MESSAGE: &str = "unable to retrieve the complete list of server APIs:";
+
+/// A resource that the API server did not list.
+#[derive(Debug)]
+pub(super) struct UnlistedResource<'r> {
+    pub(super) resource: &'r ApiResource,
+    pub(super) cause: ListFailure,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum ListFailure {
+    /// RBAC denies listing the resource in all namespaces. The error usually names the user.
+    Forbidden { user: Option<String> },
+    /// The server failed, typically because the conversion webhook of a custom resource is down.
+    ServerError,
+}
+
+/// The results of [`Kubectl::list_in_all_namespaces`].
+#[derive(Debug, Default)]
+pub(super) struct ListResults<'r> {
+    /// The JSON List that each call printed.
+    pub(super) lists: Vec<Vec<u8>>,
+    pub(super) unlisted: Vec<UnlistedResource<'r>>,
+}
+
+/// The user's kubectl, bound to a context whose cluster has answered.
+pub(super) struct Kubectl<'a> {
+    context: &'a str,
+    cancel_flag: &'a AtomicBool,
+    /// Lines that a wrapper script or a credential plugin prints on stderr even when a call succeeds.
+    harmless_stderr_lines: BTreeSet<String>,
+}
+
+impl<'a> Kubectl<'a> {
+    /// Asks for the server version, which also tests the context and the connection.
+    pub(super) fn connect(context: &'a str, cancel_flag: &'a AtomicBool) -> Result<(Kubectl<'a>, Version), Message> {
+        let mut kubectl = Kubectl { context, cancel_flag, harmless_stderr_lines: BTreeSet::new() };
+        let output = kubectl.run_with_context(&["version", "--output=json"], CONNECT_TIMEOUT)?;
+        if !output.succeeded {
+            return Err(kubectl.connection_failed_error(&output));
+        }
+        let printed: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+        let found = printed["serverVersion"]["gitVersion"].as_str().and_then(parse_version_and_has_patch);
+        let (server_version, _) = found.ok_or_else(|| kubectl.unexpected_output_error("version"))?;
+        kubectl.harmless_stderr_lines = output.stderr.lines().map(|line| line.trim().to_owned()).collect();
+        Ok((kubectl, server_version))
+    }
+
+    /// Finds the resources that the cluster can list. An aggregated API that is down does not fail this.
+    pub(super) fn discover_api_resources(&self) -> Result<DiscoveredResources, Message> {
+        let output = self.run_with_context(&["api-resources", "--verbs=list", "--no-headers"], CALL_TIMEOUT)?;
+        let incomplete =
+            self.stderr_failure_lines(&output).find_map(|line| Some(line.split_once(INCOMPLETE_DISCOVERY_MESSAGE)?.1));
+        if !output.succeeded && incomplete.is_none() {
+            return Err(self.connection_failed_error(&output));
+        }
+        let group_versions = incomplete.unwrap_or_default().split(", ").filter_map(|part| part.split_once(": "));
+        let groups = group_versions.filter_map(|(group_version, _)| Some(group_version.trim().split_once('/')?.0));
+        DiscoveredResources::parse_api_resources_output(
+            &String::from_utf8_lossy(&output.stdout),
+            groups.filter(|group| !group.contains(' ')),
+        )
+        .ok_or_else(|| self.unexpected_output_error("api-resources"))
+    }
+
+    /// Lists the resources in all namespaces. That takes one call, unless the server fails without naming the
+    /// resource; then the set is halved until the failing resource is found.
+    pub(super) fn list_in_all_namespaces<'r>(
+        &self,
+        resources: &[&'r ApiResource],
+        flags: &[&str],
+        results: &mut ListResults<'r>,
+    ) -> Result<(), Message> {
+        if resources.is_empty() {
+            return Ok(());
+        }
+        let names = resources::kubectl_get_argument(resources);
+        let output = self
+            .run_with_context(&[&["get", &names, "--all-namespaces", "--output=json"], flags].concat(), CALL_TIMEOUT)?;
+        let errors: Vec<&str> =
+            if output.succeeded { Vec::new() } else { self.stderr_failure_lines(&output).collect() };
+        let denied: Option<Vec<UnlistedResource<'r>>> =
+            errors.iter().map(|line| parse_forbidden_error(line, resources)).collect();
+        if let Some(denied) = denied.filter(|denied| output.succeeded || !denied.is_empty()) {
+            if denied.len() < resources.len() {
+                results.lists.push(output.stdout);
+            }
+            results.unlisted.extend(denied);
+            return Ok(());
+        }
+        let only_server_errors = !errors.is_empty() && errors.iter().all(|line| line.starts_with(SERVER_ERROR_PREFIX));
+        match resources {
+            &[resource] if only_server_errors && !resource.is_built_in() => {
+                results.unlisted.push(UnlistedResource { resource, cause: ListFailure::ServerError });
+                Ok(())
+            }
+            [_, _, ..] if only_server_errors => {
+                let (first, second) = resources.split_at(resources.len() / 2);
+                self.list_in_all_namespaces(first, flags, results)?;
+                self.list_in_all_namespaces(second, flags, results)
+            }
+            _ => Err(self.list_failed_error(&names, &errors)),
+        }
+    }
+
+    /// Fetches the cluster's OpenAPI v2 document, which every authenticated user may read. Empty if it is unavailable.
+    pub(super) fn fetch_openapi(&self) -> Vec<u8> {
+        let output = self.run_with_context(&["get", "--raw=/openapi/v2"], CALL_TIMEOUT).ok();
+        output.filter(|output| output.succeeded).map(|output| output.stdout).unwrap_or_default()
+    }
+
+    pub(super) fn unexpected_output_error(&self, subcommand: &str) -> Message {
+        self.error_message(format!("the output of `kubectl {subcommand}` is incomplete or not in the expected format"))
+            .with_help("use a kubectl within one minor version of the cluster, and no wrapper that changes its output")
+    }
+
+    fn run_with_context(&self, arguments: &[&str], timeout: Duration) -> Result<ProgramOutput, Message> {
+        let mut command = subprocess::kubectl_command();
+        command.args(arguments).arg(format!("--context={}", self.context)).arg(REQUEST_TIMEOUT_FLAG);
+        subprocess::run_with_timeout(&mut command, timeout, self.cancel_flag)
+            .map_err(|error| error.to_message("kubectl", &self.context_flag()))
+    }
+
+    /// The lines of stderr that may report a failure. An unknown line counts as a failure, so that an interrupted list
+    /// is never mistaken for a complete one.
+    fn stderr_failure_lines<'o>(&self, output: &'o ProgramOutput) -> impl Iterator<Item = &'o str> {
+        let is_harmless = |line: &str| line.is_empty() || line.starts_with("Warning:") || is_klog_line(line);
+        output
+            .stderr
+            .lines()
+            .map(str::trim)
+            .filter(move |line| !is_harmless(line) && !self.harmless_stderr_lines.contains(*line))
+    }
+
+    /// Builds the error for a call that reads no objects, whose stderr is therefore safe to show.
+    fn connection_failed_error(&self, output: &ProgramOutput) -> Message {
+        let cause = self.stderr_failure_lines(output).collect::<Vec<_>>().join("; ");
+        let help = match cause.contains("context") && cause.contains("does not exist") {
+            true => "run `kubectl config get-contexts` to see the available contexts".to_owned(),
+            false => format!("check your network and login with `kubectl --context {} version`", self.context),
+        };
+        let cause = if cause.is_empty() { "it failed without an error message" } else { &cause };
+        self.error_message(format!("kubectl cannot read the cluster: {cause}")).with_help(help)
+    }
+
+    /// Builds the error for a failed list, with only the parts of stderr that cannot quote an object.
+    fn list_failed_error(&self, resource_names: &str, errors: &[&str]) -> Message {
+        let connection = errors.iter().find(|line| CONNECTION_ERRORS.iter().any(|start| line.starts_with(start)));
+        let status = || errors.iter().rfind(|line| line.starts_with(SERVER_ERROR_PREFIX))?.split(':').next();
+        let is_status_enough = errors.iter().all(|line| line.starts_with(SERVER_ERROR_PREFIX));
+        let cause = connection.copied().or_else(|| status().filter(|_| is_status_enough));
+        self.error_message(format!(
+            "kubectl cannot list the cluster's objects: {}",
+            cause.unwrap_or("the request broke off")
+        ))
+        .with_help(format!(
+            "see the full error with `kubectl --context {} get {resource_names} -A -o name`",
+            self.context
+        ))
+    }
+
+    fn error_message(&self, text: String) -> Message {
+        Message::error(code::PROGRAM, self.context_flag(), text)
+    }
+
+    fn context_flag(&self) -> String {
+        format!("--context {}", self.context)
+    }
+}
+
+/// Whether the line has klog's header, such as `E1218 10:00:00.000000`. kubectl reports failures without that header.
+fn is_klog_line(line: &str) -> bool {
+    let date = line.strip_prefix(['I', 'W', 'E']).and_then(|rest| rest.split_once(' '));
+    date.is_some_and(|(date, _)| date.len() == "MMDD".len() && date.bytes().all(|byte| byte.is_ascii_digit()))
+}
+
+/// Parses the denied resource from an error such as `User "jo" cannot list resource "nodes" in API group ""`.
+fn parse_forbidden_error<'r>(line: &str, resources: &[&'r ApiResource]) -> Option<UnlistedResource<'r>> {
+    let message = line.strip_prefix(SERVER_ERROR_PREFIX)?.strip_prefix(" (Forbidden)")?;
+    let quoted_after = |words: &str| {
+        let (_, rest) = message.split_once(words)?;
+        serde_json::Deserializer::from_str(rest).into_iter::<String>().next()?.ok()
+    };
+    let resource = match resources {
+        // If only one resource was requested, it is the denied one. Do not parse the error: a proxy or an authorization
+        // webhook may word it differently.
+        &[only] => only,
+        _ => {
+            let (name, group) = (quoted_after("cannot list resource ")?, quoted_after(" in API group ")?);
+            resources.iter().copied().find(|resource| resource.name == name && resource.group == group)?
+        }
+    };
+    Some(UnlistedResource { resource, cause: ListFailure::Forbidden { user: quoted_after("User ") } })
+}

@@ -1,0 +1,91 @@
+//! `--context`: reads a live cluster through the user's kubectl.
+//!
+//! kubectl is asked for the server version, for the served resources, and then for the lists that [`resources`]
+//! selects. Nothing is written to the cluster or to disk, and Secrets are never requested.
+
+mod denied;
+mod documents;
+mod kubectl;
+mod resources;
+mod schema;
+
+use std::sync::atomic::AtomicBool;
+
+use super::read::Files;
+use crate::base::Version;
+use crate::import::message::{Message, Unusable};
+use crate::import::syntax::tree::Location;
+use kubectl::{Kubectl, ListResults};
+use resources::ApiResource;
+pub use resources::GATHER;
+
+/// The maximum number of custom resources in one `kubectl get`. An estimate that keeps the command line below Windows'
+/// limit of 32,767 characters.
+const RESOURCES_PER_CALL: usize = 200;
+
+/// Only warnings about pods can report a failed hook, and a busy cluster has very many other Events.
+const POD_WARNING_EVENT_SELECTOR_FLAG: &str = "--field-selector=type=Warning,involvedObject.kind=Pod";
+
+/// Information from a live cluster other than its objects.
+#[derive(Clone, Debug)]
+pub(crate) struct LiveClusterInfo {
+    pub(crate) server_version: ServerVersion,
+    /// RBAC manifests that grant the denied kinds.
+    cluster_role: Option<String>,
+}
+
+/// The version of the API server, and where that version was read from.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ServerVersion {
+    pub(crate) version: Version,
+    pub(crate) location: Location,
+}
+
+impl Files {
+    /// A ClusterRole and its binding, as YAML, that grant exactly the kinds reported with
+    /// [`code::DENIED`](crate::import::code::DENIED). `None` unless RBAC denied such a kind.
+    pub fn cluster_role(&self) -> Option<&str> {
+        self.live_cluster.as_ref()?.cluster_role.as_deref()
+    }
+}
+
+/// Adds the cluster's objects to `files`, with a warning for each kind that could not be listed.
+pub(crate) fn read_live_cluster(context: &str, files: &mut Files, cancel_flag: &AtomicBool) -> Result<(), Message> {
+    let (kubectl, version) = Kubectl::connect(context, cancel_flag)?;
+    let discovery = kubectl.discover_api_resources()?;
+    let (built_in, custom): (Vec<&ApiResource>, Vec<&ApiResource>) =
+        discovery.resources_to_list().partition(|resource| resource.is_built_in());
+    let (events, built_in): (Vec<&ApiResource>, Vec<&ApiResource>) =
+        built_in.into_iter().partition(|resource| resource.kind == "Event");
+    let mut listing = ListResults::default();
+    kubectl.list_in_all_namespaces(&built_in, &[], &mut listing)?;
+    kubectl.list_in_all_namespaces(&events, &[POD_WARNING_EVENT_SELECTOR_FLAG], &mut listing)?;
+    custom.chunks(RESOURCES_PER_CALL).try_for_each(|chunk| kubectl.list_in_all_namespaces(chunk, &[], &mut listing))?;
+
+    let first = files.documents.len();
+    documents::add_list_items(files, listing.lists)
+        .map_err(|documents::NotAKubernetesList| kubectl.unexpected_output_error("get"))?;
+    let owners = documents::workload_owner_kinds(&files.documents[first..]);
+    let report = denied::report_unlisted_resources(&listing.unlisted, &owners, || kubectl.fetch_openapi());
+    files.messages.extend(report.warnings);
+    files.messages.extend(discovery.unavailable_groups.iter().map(|group| denied::unavailable_group_warning(group)));
+
+    let spot = Location { file: files.file_names.len() as u32, line: 1 };
+    files.file_names.push(format!("{}/version", documents::CLUSTER_FILE_NAME));
+    files.live_cluster = Some(LiveClusterInfo {
+        server_version: ServerVersion { version, location: spot },
+        cluster_role: report.cluster_role,
+    });
+    Ok(())
+}
+
+/// The arguments of a kubectl command like [`GATHER`] that also exports the custom resources of this context.
+///
+/// # Errors
+/// If kubectl is missing or cannot reach the cluster.
+pub fn gather_command(context: &str, stop: &AtomicBool) -> Result<Vec<String>, Unusable> {
+    let discovery = Kubectl::connect(context, stop).and_then(|(kubectl, _)| kubectl.discover_api_resources());
+    let discovery = discovery.map_err(|error| Unusable { messages: vec![error] })?;
+    let names = resources::kubectl_get_argument(&discovery.resources_to_list().collect::<Vec<_>>());
+    Ok(["kubectl", "--context", context, "get", &names, "-A", "-o", "yaml"].map(str::to_owned).to_vec())
+}

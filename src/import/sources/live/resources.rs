@@ -1,0 +1,216 @@
+//! Decides which API resources are fetched from a live cluster with `kubectl get`.
+
+use std::collections::BTreeSet;
+
+use crate::import::objects::kinds::Kind;
+
+/// The built-in resources that an import reads. A macro, because `concat!` accepts only literals.
+macro_rules! built_in_resources {
+    () => {
+        "nodes,namespaces,deployments,statefulsets,daemonsets,replicasets,replicationcontrollers,jobs,cronjobs,pods,\
+         poddisruptionbudgets,horizontalpodautoscalers,services,ingresses,ingressclasses,configmaps,limitranges,\
+         resourcequotas,persistentvolumeclaims,persistentvolumes,storageclasses,priorityclasses,\
+         validatingwebhookconfigurations,mutatingwebhookconfigurations,apiservices,events"
+    };
+}
+
+/// The command that exports every built-in kind that an import reads from a live cluster. It cannot name custom
+/// resources, because kubectl fails on a resource that the cluster does not serve.
+pub const GATHER: &str = concat!("kubectl get ", built_in_resources!(), " -A -o yaml");
+
+/// The groups of kube-apiserver whose names contain a dot. The group of a custom resource always contains a dot.
+/// Source: `kubectl api-resources` on Kubernetes 1.34, and its alpha groups.
+const BUILT_IN_GROUPS: [&str; 17] = [
+    "admissionregistration.k8s.io",
+    "apiextensions.k8s.io",
+    "apiregistration.k8s.io",
+    "authentication.k8s.io",
+    "authorization.k8s.io",
+    "certificates.k8s.io",
+    "coordination.k8s.io",
+    "discovery.k8s.io",
+    "events.k8s.io",
+    "flowcontrol.apiserver.k8s.io",
+    "internal.apiserver.k8s.io",
+    "networking.k8s.io",
+    "node.k8s.io",
+    "rbac.authorization.k8s.io",
+    "resource.k8s.io",
+    "scheduling.k8s.io",
+    "storage.k8s.io",
+];
+
+/// Built-in groups that serve a second copy of another group's objects.
+const DUPLICATE_ALIAS_API_GROUPS: [&str; 2] = ["events.k8s.io", "extensions"];
+
+/// A custom kind or group whose lower-case name contains one of these words may hold credentials.
+const SECRET_KIND_KEYWORDS: [&str; 6] = ["secret", "credential", "password", "token", "oauth", "kubeconfig"];
+
+/// Endings of custom kinds that hold key material or node bootstrap data.
+const SECRET_KIND_SUFFIXES: [&str; 6] =
+    ["Key", "KeyPair", "KubeadmConfig", "KubeadmConfigTemplate", "MachineConfig", "ControllerConfig"];
+
+/// Endings of custom kinds with one object per pod, image, scan or job run.
+const REPORT_KIND_SUFFIXES: [&str; 8] =
+    ["Report", "Metrics", "Event", "Run", "Workflow", "CiliumEndpoint", "CiliumEndpointSlice", "CiliumIdentity"];
+
+/// API groups that are never listed, nor are their subgroups: they hold only login state (Dex), metrics, scan results
+/// or catalogs.
+const SKIPPED_API_GROUPS: [&str; 6] = [
+    "dex.coreos.com",
+    "metrics.k8s.io",
+    "softwarecomposition.kubescape.io",
+    "packages.operators.coreos.com",
+    "image.openshift.io",
+    "template.openshift.io",
+];
+
+/// A resource that the cluster can list.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct ApiResource {
+    /// The API group. Empty for the core group.
+    pub(super) group: String,
+    /// The plural that RBAC rules use, such as `deployments`.
+    pub(super) name: String,
+    pub(super) kind: String,
+}
+
+impl ApiResource {
+    /// Parses an output line of `kubectl api-resources`: NAME, optional SHORTNAMES, APIVERSION, NAMESPACED and KIND.
+    fn parse_api_resources_row(row: &str) -> Option<ApiResource> {
+        let columns: Vec<&str> = row.split_whitespace().collect();
+        let [name, .., api_version, "true" | "false", kind] = columns[..] else { return None };
+        let group = api_version.rsplit_once('/').map_or("", |(group, _)| group);
+        Some(ApiResource { group: group.to_owned(), name: name.to_owned(), kind: kind.to_owned() })
+    }
+
+    pub(super) fn is_built_in(&self) -> bool {
+        !self.group.contains('.') || BUILT_IN_GROUPS.contains(&self.group.as_str())
+    }
+
+    /// The name that identifies the resource to kubectl, such as `deployments.apps`.
+    pub(super) fn qualified_name(&self) -> String {
+        if self.group.is_empty() { self.name.clone() } else { format!("{}.{}", self.name, self.group) }
+    }
+
+    /// The kind, with its group if it is a custom one: many projects have a `Cluster`.
+    pub(super) fn qualified_kind(&self) -> String {
+        if self.is_built_in() { self.kind.clone() } else { format!("{}.{}", self.kind, self.group) }
+    }
+
+    pub(super) fn classify_kind(&self) -> Kind {
+        Kind::classify(&self.group, &self.kind)
+    }
+
+    fn should_list(&self) -> bool {
+        if self.is_built_in() {
+            let is_read = built_in_resources!().split(',').any(|name| name == self.name);
+            return is_read && !DUPLICATE_ALIAS_API_GROUPS.contains(&self.group.as_str());
+        }
+        // The objects that an Argo CD or Flux resource deploys are in the cluster, and its Helm values may be secret.
+        if self.classify_kind() == Kind::ManifestGenerator {
+            return false;
+        }
+        let name = self.qualified_kind().to_lowercase();
+        !(SECRET_KIND_KEYWORDS.iter().any(|word| name.contains(word))
+            || SECRET_KIND_SUFFIXES.iter().chain(&REPORT_KIND_SUFFIXES).any(|ending| self.kind.ends_with(ending))
+            || is_skipped_group(&self.group))
+    }
+}
+
+fn is_skipped_group(group: &str) -> bool {
+    let prefix = |skipped: &&str| group.strip_suffix(*skipped);
+    SKIPPED_API_GROUPS.iter().filter_map(prefix).any(|prefix| prefix.is_empty() || prefix.ends_with('.'))
+}
+
+/// The argument of `kubectl get` for these resources.
+pub(super) fn kubectl_get_argument(resources: &[&ApiResource]) -> String {
+    resources.iter().map(|resource| resource.qualified_name()).collect::<Vec<_>>().join(",")
+}
+
+/// The API resources that a cluster serves.
+#[derive(Debug)]
+pub(super) struct DiscoveredResources {
+    served: BTreeSet<ApiResource>,
+    /// Aggregated API groups that did not answer, except those that would be skipped anyway.
+    pub(super) unavailable_groups: BTreeSet<String>,
+}
+
+impl DiscoveredResources {
+    /// Parses the output of `kubectl api-resources`. `None` if a line is malformed or pods are not listed.
+    pub(super) fn parse_api_resources_output<'a>(
+        rows: &str,
+        unavailable_groups: impl Iterator<Item = &'a str>,
+    ) -> Option<DiscoveredResources> {
+        let served: BTreeSet<ApiResource> =
+            rows.lines().map(ApiResource::parse_api_resources_row).collect::<Option<_>>()?;
+        let unavailable_groups = unavailable_groups.filter(|group| !is_skipped_group(group)).map(str::to_owned);
+        let has_pods = served.iter().any(|resource| resource.qualified_name() == "pods");
+        has_pods.then(|| DiscoveredResources { served, unavailable_groups: unavailable_groups.collect() })
+    }
+
+    /// The resources to list, ordered by group and name.
+    pub(super) fn resources_to_list(&self) -> impl Iterator<Item = &ApiResource> {
+        self.served.iter().filter(|resource| resource.should_list())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// `kubectl api-resources --verbs=list --no-headers` on a Kubernetes 1.34 control plane.
+    const BUILT_IN_API_RESOURCES: &str = include_str!("../../../../tests/command/stand_in/api-resources.txt");
+
+    fn discovered_built_ins_plus_rows(rows: &str) -> DiscoveredResources {
+        DiscoveredResources::parse_api_resources_output(&format!("{BUILT_IN_API_RESOURCES}{rows}"), std::iter::empty())
+            .unwrap()
+    }
+
+    #[test]
+    fn every_built_in_kind_that_the_import_reads_is_listed_once() {
+        let all = discovered_built_ins_plus_rows("");
+        assert!(all.served.len() > 50 && all.served.iter().all(ApiResource::is_built_in));
+        let gathered: Vec<&str> = GATHER.split(' ').nth(2).unwrap().split(',').collect();
+        for resource in
+            all.served.iter().filter(|resource| !matches!(resource.classify_kind(), Kind::Irrelevant | Kind::Other))
+        {
+            assert!(gathered.contains(&resource.name.as_str()), "add {} to built_in_resources!", resource.name);
+        }
+        let mut listed: Vec<&str> = all.resources_to_list().map(|resource| resource.name.as_str()).collect();
+        listed.sort_by_key(|name| gathered.iter().position(|gathered| gathered == name));
+        assert_eq!(listed, gathered, "--context and --print-command list the same resources");
+        assert!(!gathered.contains(&"secrets"));
+    }
+
+    #[test]
+    fn custom_resources_are_listed_unless_they_hold_secrets_or_reports() {
+        for (api_version, kind, is_listed) in [
+            ("gateway.networking.k8s.io/v1", "HTTPRoute", true),
+            ("networking.istio.io/v1", "VirtualService", true),
+            ("karpenter.sh/v1", "NodePool", true),
+            ("argoproj.io/v1alpha1", "Rollout", true),
+            ("keda.sh/v1alpha1", "ScaledObject", true),
+            ("postgresql.cnpg.io/v1", "Cluster", true),
+            ("k8s.keycloak.org/v2alpha1", "Keycloak", true),
+            ("operator.victoriametrics.k8s.io/v1", "VMCluster", true),
+            ("bitnami.com/v1alpha1", "SealedSecret", false),
+            ("generators.external-secrets.io/v1alpha1", "Fake", false),
+            ("management.cattle.io/v3", "Token", false),
+            ("iam.aws.upbound.io/v1beta1", "AccessKey", false),
+            ("aquasecurity.github.io/v1alpha1", "VulnerabilityReport", false),
+            ("custom.metrics.k8s.io/v1beta2", "MetricValueList", false),
+            ("argoproj.io/v1alpha1", "Application", false),
+        ] {
+            let all = discovered_built_ins_plus_rows(&format!("things  th,ts  {api_version}  true  {kind}\n"));
+            assert_eq!(all.resources_to_list().any(|resource| resource.name == "things"), is_listed, "{kind}");
+        }
+    }
+
+    #[test]
+    fn output_that_is_not_a_complete_table_is_rejected() {
+        for rows in ["", "nodes no v1 false Node\n", "pods po v1 true Pod\nnodes no v1 fal"] {
+            assert!(DiscoveredResources::parse_api_resources_output(rows, std::iter::empty()).is_none(), "{rows}");
+        }
+    }
+}

@@ -1,0 +1,11 @@
+//! Reads the input from files, directories, Helm, kustomize, Terraform output or a live cluster.
+
+pub(super) mod input;
+pub(super) mod kustomize;
+pub(super) mod live;
+pub(super) mod outline;
+pub(super) mod read;
+pub(super) mod render;
+pub(super) mod subprocess;
+pub(super) mod terraform;
+pub(super) mod walk;

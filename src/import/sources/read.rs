@@ -1,0 +1,406 @@
+//! Reads files, directories and standard input into documents. Each file is released once it is parsed, so a large
+//! dump is never in memory twice.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io::Read;
+use std::path::{Path, PathBuf};
+
+use super::kustomize::{self, Kustomization, KustomizeRole};
+use super::live::LiveClusterInfo;
+use super::terraform;
+use super::walk::{MAX_ENTRIES, MAX_LEVELS, WalkEntry, WalkLimitError, walk_directory};
+use crate::config::{code as config_code, no_text, utf16};
+use crate::import::checks::damaged_objects;
+use crate::import::facts::FactsFile;
+use crate::import::message::{Message, Unusable, code};
+use crate::import::objects::FlattenedObjects;
+use crate::import::output::toml_output;
+use crate::import::profiles::Profiles;
+use crate::import::syntax::parse::{self, EXPORT_AS_YAML_HELP_TEXT, ParseFailure, ParsedFile};
+use crate::import::syntax::pattern::Pattern;
+use crate::import::syntax::sniff::{looks_like_manifest, names_a_kind};
+use crate::import::syntax::tree::{YamlNode, YamlRef};
+use crate::import::syntax::yaml::MAX_DOCUMENTS;
+use crate::import::syntax::{internal_format, unrendered};
+
+/// The maximum total size of the input: 1 GiB. A dump of 5,000 nodes has 300 MB.
+pub const MAX_BYTES: u64 = 1 << 30;
+/// The maximum number of files below one directory.
+pub const MAX_FILES: usize = MAX_ENTRIES;
+/// Standard input is rejected if no Kubernetes object appears within this many bytes.
+const STDIN_SNIFF_BYTES: usize = 4 << 20;
+/// The file name of standard input in messages.
+const STDIN_NAME: &str = "<stdin>";
+
+/// A parsed YAML or JSON document, with the index of its file.
+#[derive(Clone, Debug)]
+pub(crate) struct Document {
+    pub(crate) file_index: u32,
+    pub(crate) node: YamlNode,
+}
+
+/// A YAML or JSON file in a directory that contributes nothing to the scenario.
+#[derive(Clone, Debug)]
+pub(crate) struct SkippedFile {
+    pub(crate) name: String,
+    pub(crate) reason: &'static str,
+}
+
+/// The end of a file in YAML block style, where no syntax shows whether the file is complete.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct BlockYamlFileEnd {
+    /// The number of the file's last non-blank line.
+    pub(crate) line: u32,
+    pub(crate) has_final_newline: bool,
+}
+
+const NOT_A_MANIFEST_SKIP_REASON: &str = "not a Kubernetes manifest";
+const ADVISE_OUTPUT_SKIP_REASON: &str = "written by `rollproof advise --patch`";
+
+/// The parsed input of an import.
+#[derive(Clone, Debug, Default)]
+pub struct Files {
+    pub(in crate::import) file_names: Vec<String>,
+    pub(in crate::import) documents: Vec<Document>,
+    pub(in crate::import) messages: Vec<Message>,
+    /// The server version and missing permissions, if the input includes a live cluster.
+    pub(in crate::import) live_cluster: Option<LiveClusterInfo>,
+    pub(in crate::import) skipped: Vec<SkippedFile>,
+    pub(in crate::import) facts: FactsFile,
+    pub(in crate::import) profiles: Profiles,
+    kustomizations: Vec<Kustomization>,
+    /// How the kustomizations use each input file, by file index. Known only after all files are read.
+    kustomize_roles: Vec<KustomizeRole>,
+    /// The end of each block-style YAML file, by file index. A file that ends with a closing bracket is complete and
+    /// has no entry.
+    block_yaml_ends: BTreeMap<u32, BlockYamlFileEnd>,
+    total_bytes: u64,
+}
+
+impl Files {
+    /// Reads files, directories and, for `-`, standard input. Directories are searched recursively for YAML and JSON
+    /// files, in name order; those that are plainly not manifests are skipped and counted.
+    ///
+    /// # Errors
+    /// Lists every file that is unreadable or damaged.
+    pub fn read(paths: &[PathBuf], stdin: &mut dyn Read) -> Result<Files, Unusable> {
+        Files::read_without_validation(paths, stdin, &[]).run_cross_file_checks()
+    }
+
+    /// Like [`Files::read`], but skips paths that match `exclude` and does not validate. Call
+    /// [`Files::run_cross_file_checks`] after adding any other input.
+    pub(crate) fn read_without_validation(paths: &[PathBuf], stdin: &mut dyn Read, exclude: &[Pattern]) -> Files {
+        let mut files = Files::default();
+        let mut asked = BTreeSet::new();
+        for path in paths.iter().filter(|path| asked.insert(path.as_path())) {
+            match path.to_str() {
+                Some("-") => files.read_stdin(stdin),
+                _ if path.is_dir() => files.read_directory(path, exclude),
+                Some(name) if exclude.iter().any(|pattern| pattern.fits(name)) => {}
+                _ => files.read_file(path, true),
+            }
+        }
+        files
+    }
+
+    /// Parses a text in memory. `name` is its file name in messages.
+    ///
+    /// # Errors
+    /// Lists every problem that makes the text unreadable.
+    pub fn of_text(name: &str, text: &str) -> Result<Files, Unusable> {
+        let mut files = Files::default();
+        files.parse_file_contents(name.to_owned(), text.as_bytes().to_vec(), true);
+        files.run_cross_file_checks()
+    }
+
+    /// Formats the location of a value as `FILE:LINE`.
+    pub(crate) fn format_location(&self, yaml: YamlRef<'_>) -> String {
+        toml_output::format_location(yaml.location(), &self.file_names)
+    }
+
+    /// Returns the kustomize role of the file that contains a value.
+    pub(crate) fn kustomize_role(&self, yaml: YamlRef<'_>) -> &KustomizeRole {
+        self.kustomize_roles.get(yaml.file_index as usize).unwrap_or(&KustomizeRole::Standalone)
+    }
+
+    /// The end of the file that contains a value, unless a closing bracket shows that the file is complete.
+    pub(crate) fn end_of_block_yaml_file(&self, yaml: YamlRef<'_>) -> Option<BlockYamlFileEnd> {
+        self.block_yaml_ends.get(&yaml.file_index).copied()
+    }
+
+    /// Runs the checks that need all files, and fails if any file had an error.
+    pub(crate) fn run_cross_file_checks(mut self) -> Result<Files, Unusable> {
+        self.remove_kustomize_patches();
+        let mut errors = Vec::new();
+        for documents in self.documents.chunk_by(|a, b| a.file_index == b.file_index) {
+            errors.extend(damaged_objects::check_api_version_kind_and_name(
+                &FlattenedObjects::from_documents(documents),
+                &self,
+            ));
+        }
+        self.messages.extend(errors);
+        if self.documents.is_empty() {
+            // With nothing else to import, unrendered input is the reason for the failure.
+            let unrendered = self.messages.iter_mut().filter(|message| message.code == code::NOT_RENDERED);
+            unrendered.for_each(|message| message.is_error = true);
+        }
+        let failed = self.messages.iter().any(|message| message.is_error);
+        if failed { Err(Unusable { messages: self.messages }) } else { Ok(self) }
+    }
+
+    /// Removes the documents of kustomize patches, which are not objects of their own.
+    fn remove_kustomize_patches(&mut self) {
+        let kustomize::FileRoles { roles, warnings } =
+            kustomize::assign_kustomize_roles(&self.kustomizations, &self.file_names);
+        self.messages.extend(warnings);
+        self.documents.retain(|document| {
+            !matches!(roles[document.file_index as usize], KustomizeRole::Patch | KustomizeRole::WrittenByAdvise)
+        });
+        let advice = self.file_names.iter().zip(&roles).filter(|(_, role)| **role == KustomizeRole::WrittenByAdvise);
+        self.skipped
+            .extend(advice.map(|(name, _)| SkippedFile { name: name.clone(), reason: ADVISE_OUTPUT_SKIP_REASON }));
+        self.kustomize_roles = roles;
+    }
+
+    fn push_error(&mut self, code: &'static str, place: &str, text: impl Into<String>, help: &str) {
+        let message = Message::error(code, place, text);
+        self.messages.push(if help.is_empty() { message } else { message.with_help(help) });
+    }
+
+    /// Reads a directory. Its total size is checked before the first file is opened.
+    fn read_directory(&mut self, folder: &Path, exclude: &[Pattern]) {
+        let name = folder.display().to_string();
+        let entries = match walk_directory(folder, exclude) {
+            Ok(entries) => entries,
+            Err(far) => return self.report_directory_limit_exceeded(&name, &far),
+        };
+        let size = |entry: &WalkEntry| if let WalkEntry::File(_, size) = entry { *size } else { 0 };
+        if entries.iter().map(size).fold(self.total_bytes, u64::saturating_add) > MAX_BYTES {
+            return self.report_file_too_large(&name);
+        }
+        for entry in &entries {
+            let place = |path: &Path| path.display().to_string();
+            match entry {
+                WalkEntry::File(path, _) => self.read_file(path, false),
+                WalkEntry::HelmChart(path) => {
+                    self.messages.push(unrendered::unrendered_helm_chart_warning(&place(path)))
+                }
+                WalkEntry::UnreadablePath { path, error, is_manifest } => {
+                    let text = format!("cannot read this path or the target of this symbolic link: {error}");
+                    let message = Message::warning(config_code::UNREADABLE, place(path), text)
+                        .with_help("restore the missing file, or remove the link");
+                    self.messages.push(Message { is_error: *is_manifest, ..message });
+                }
+                WalkEntry::DirectorySymlink(path) => {
+                    let message = Message::warning(
+                        config_code::UNREADABLE,
+                        place(path),
+                        "skipped this symbolic link to a directory",
+                    );
+                    self.messages.push(
+                        message.with_help("if the linked directory contains manifests, pass it as a separate argument"),
+                    );
+                }
+                WalkEntry::UnreadableDirectory(path, error) => {
+                    self.push_error(
+                        config_code::UNREADABLE,
+                        &place(path),
+                        format!("cannot read the directory: {error}"),
+                        "",
+                    );
+                }
+            }
+        }
+        if entries.iter().all(|entry| matches!(entry, WalkEntry::DirectorySymlink(_))) && exclude.is_empty() {
+            let help = "pass a directory that contains .yaml, .yml or .json files, or pass the files directly";
+            self.push_error(code::NO_OBJECT, &name, "the directory contains no YAML or JSON files", help);
+        }
+    }
+
+    fn report_directory_limit_exceeded(&mut self, name: &str, error: &WalkLimitError) {
+        let help = "pass only the directory that contains the manifests, or pass the files directly";
+        match error {
+            WalkLimitError::TooManyEntries => {
+                let text = format!("the directory contains more than {MAX_ENTRIES} files and subdirectories");
+                self.push_error(config_code::TOO_MUCH, name, text, help);
+            }
+            WalkLimitError::TooDeep(path) => {
+                let text = format!("directories are nested more than {MAX_LEVELS} levels deep");
+                self.push_error(config_code::TOO_MUCH, &path.display().to_string(), text, help);
+            }
+        }
+    }
+
+    fn read_file(&mut self, path: &Path, named_by_user: bool) {
+        let name = path.display().to_string();
+        // Check the file type first, because opening a device can block. A pipe that the user named is still opened.
+        let metadata = fs::metadata(path);
+        if metadata.as_ref().is_ok_and(|metadata| is_device(metadata.file_type())) {
+            let help = "use `-` to read from standard input";
+            return self.push_error(config_code::UNREADABLE, &name, "this path is a device, not a regular file", help);
+        }
+        let size = metadata.map_or(0, |metadata| metadata.len());
+        if self.total_bytes.saturating_add(size) > MAX_BYTES {
+            return self.report_file_too_large(&name);
+        }
+        let mut bytes = Vec::with_capacity(size as usize);
+        let left = MAX_BYTES - self.total_bytes;
+        match File::open(path).and_then(|file| file.take(left + 1).read_to_end(&mut bytes)) {
+            Err(error) => self.push_error(config_code::UNREADABLE, &name, format!("cannot read the file: {error}"), ""),
+            Ok(read) if read as u64 > left => self.report_file_too_large(&name),
+            Ok(_) => self.parse_file_contents(name, bytes, named_by_user),
+        }
+    }
+
+    fn report_file_too_large(&mut self, name: &str) {
+        let text = format!("the input exceeds the import limit of {} MiB in total", MAX_BYTES >> 20);
+        let help =
+            "export fewer kinds; `rollproof import --print-command` prints a kubectl command for the relevant ones";
+        self.push_error(config_code::TOO_MUCH, name, text, help);
+    }
+
+    fn read_stdin(&mut self, stdin: &mut dyn Read) {
+        let (mut bytes, left) = (Vec::new(), MAX_BYTES - self.total_bytes);
+        let read = stdin.take(STDIN_SNIFF_BYTES as u64).read_to_end(&mut bytes).and_then(|read| {
+            match read < STDIN_SNIFF_BYTES {
+                true => Ok(true),
+                false if !names_a_kind(&bytes) => Ok(false),
+                false => stdin.take(left + 1 - STDIN_SNIFF_BYTES as u64).read_to_end(&mut bytes).map(|_| true),
+            }
+        });
+        match read {
+            Err(error) => {
+                self.push_error(config_code::UNREADABLE, STDIN_NAME, format!("cannot read standard input: {error}"), "")
+            }
+            Ok(false) => self.push_error(
+                code::NO_OBJECT,
+                STDIN_NAME,
+                format!("no Kubernetes objects found in the first {} MiB of the input", STDIN_SNIFF_BYTES >> 20),
+                EXPORT_AS_YAML_HELP_TEXT,
+            ),
+            Ok(true) if bytes.len() as u64 > left => self.report_file_too_large(STDIN_NAME),
+            Ok(true) => self.parse_file_contents(STDIN_NAME.to_owned(), bytes, true),
+        }
+    }
+
+    /// Parses the contents of one file. `named_by_user` is false for a file that was found in a directory.
+    pub(crate) fn parse_file_contents(&mut self, name: String, bytes: Vec<u8>, named_by_user: bool) {
+        self.total_bytes += bytes.len() as u64;
+        self.file_names.push(name.clone());
+        let text = match decode_text(&name, bytes, named_by_user) {
+            Ok(Some(text)) => text,
+            Ok(None) => return self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST_SKIP_REASON }),
+            Err(error) => return self.messages.push(error),
+        };
+        if terraform::is_terraform_file(&name, &text) {
+            if !self.add_terraform_file(&name, &text) {
+                self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST_SKIP_REASON });
+            }
+            return;
+        }
+        if !named_by_user && unrendered::has_template_file_extension(&name) {
+            return match looks_like_manifest(&text) {
+                true => self.messages.push(unrendered::template_file_warning(&name)),
+                false => self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST_SKIP_REASON }),
+            };
+        }
+        let is_expected = || {
+            let is_kustomization =
+                kustomize::KUSTOMIZATION_FILE_NAMES.iter().any(|known| Path::new(&name).ends_with(known));
+            named_by_user || is_kustomization || looks_like_manifest(&text) || parse::is_kubectl_table_or_error(&text)
+        };
+        match parse::parse_manifest_file(&name, &text) {
+            Ok(parsed) if self.documents.len() + parsed.documents.len() > MAX_DOCUMENTS => {
+                self.messages.push(parse::too_many_documents_error(&name));
+            }
+            Ok(parsed) => self.add_documents(name, &text, parsed, named_by_user),
+            Err(ParseFailure::UnrenderedTemplate { location: place })
+                if is_expected() || unrendered::has_top_level_template_action(&text) =>
+            {
+                self.messages.push(unrendered::go_template_warning(&place));
+            }
+            Err(ParseFailure::Invalid(error)) if is_expected() => self.messages.push(error),
+            Err(ParseFailure::UnrenderedTemplate { .. } | ParseFailure::Invalid(_)) => {
+                self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST_SKIP_REASON });
+            }
+        }
+    }
+
+    /// Adds the parsed YAML or JSON documents of the most recently registered input file.
+    fn add_documents(&mut self, name: String, text: &str, parsed: ParsedFile, named_by_user: bool) {
+        let file = self.file_names.len() as u32 - 1;
+        let (first, known_kustomizations) = (self.documents.len(), self.kustomizations.len());
+        let is_empty = parsed.documents.iter().all(YamlNode::is_null);
+        for node in parsed.documents.into_iter().filter(|node| !node.is_null()) {
+            let node = if internal_format::is_k8s_internal_format(&node) {
+                internal_format::to_api_format(node)
+            } else {
+                node
+            };
+            if let Some(kustomization) =
+                Kustomization::from_document(YamlRef { file_index: file, node: &node }, &name, text)
+            {
+                self.kustomizations.push(kustomization);
+                continue;
+            }
+            self.messages.extend(unrendered::gitops_resource_warning(&node, &format!("{name}:{}", node.line)));
+            self.documents.push(Document { file_index: file, node });
+        }
+        let documents = &self.documents[first..];
+        if !FlattenedObjects::from_documents(documents).is_manifest()
+            && known_kustomizations == self.kustomizations.len()
+        {
+            if !named_by_user && !is_empty {
+                return self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST_SKIP_REASON });
+            }
+            let compose = documents.iter().find_map(|document| unrendered::compose_file_warning(&document.node, &name));
+            let empty = || Message::warning(code::NO_OBJECT, &name, "the file contains no Kubernetes objects");
+            return self.messages.push(compose.unwrap_or_else(empty));
+        }
+        if !text.trim_end().ends_with([']', '}']) {
+            let line = text.trim_end().lines().count() as u32;
+            self.block_yaml_ends.insert(file, BlockYamlFileEnd { line, has_final_newline: text.ends_with('\n') });
+        }
+        for duplicate in parsed.duplicate_keys {
+            let key = duplicate.key.map(|key| format!(" `{key}`")).unwrap_or_default();
+            let text = format!("duplicate key{key}; the last value is used");
+            self.messages.push(Message::warning(config_code::DUPLICATE, format!("{name}:{}", duplicate.line), text));
+        }
+    }
+}
+
+/// Decodes UTF-8 or UTF-16 and removes byte order marks. Returns `None` for text in another encoding that was found in
+/// a directory and is not a manifest.
+fn decode_text(name: &str, bytes: Vec<u8>, named_by_user: bool) -> Result<Option<String>, Message> {
+    let text = match (utf16(&bytes), no_text(&bytes)) {
+        (Some(text), _) => text,
+        (None, Some((what, help))) => return Err(Message::error(config_code::ENCODING, name, what).with_help(help)),
+        (None, None) => match String::from_utf8(bytes) {
+            Ok(text) => text,
+            Err(error) if named_by_user || looks_like_manifest(&String::from_utf8_lossy(error.as_bytes())) => {
+                let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
+                let place = format!("{name}:{}", valid.split(|byte| *byte == b'\n').count());
+                let error = Message::error(config_code::ENCODING, place, "this line is not valid UTF-8");
+                return Err(error.with_help("save the file as UTF-8"));
+            }
+            Err(_) => return Ok(None),
+        },
+    };
+    // Concatenated files keep their byte order marks, each at the start of a line.
+    Ok(Some(match text.contains('\u{feff}') {
+        true => text.trim_start_matches('\u{feff}').replace("\n\u{feff}", "\n"),
+        false => text,
+    }))
+}
+
+/// Whether the file is a device: a terminal, a disk or an endless source such as `/dev/zero`.
+#[cfg(unix)]
+fn is_device(kind: fs::FileType) -> bool {
+    use std::os::unix::fs::FileTypeExt;
+    kind.is_char_device() || kind.is_block_device()
+}
+#[cfg(not(unix))]
+fn is_device(_: fs::FileType) -> bool {
+    false
+}

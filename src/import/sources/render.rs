@@ -1,0 +1,106 @@
+//! `--render`: turns a kustomization or a Helm chart into manifests with the user's own kustomize or helm.
+//!
+//! No flag that enables plugins, exec functions, Helm inflation or a post-renderer is ever passed.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use super::subprocess::{self, ProgramOutput, RunError};
+use crate::import::message::{Message, code};
+
+/// The time limit for kustomize or helm. An estimate: enough to clone the remote bases of a kustomization.
+const RENDER_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// The file names that mark a directory as a kustomization or a Helm chart, in order of precedence.
+const RENDER_TOOL_BY_MARKER_FILE: [(&str, RenderTool); 4] = [
+    ("kustomization.yaml", RenderTool::Kustomize),
+    ("kustomization.yml", RenderTool::Kustomize),
+    ("Kustomization", RenderTool::Kustomize),
+    ("Chart.yaml", RenderTool::Helm),
+];
+
+/// Phrases in the tools' errors, and the cause that each indicates. The errors themselves are never shown, because
+/// they quote patches and values.
+const KNOWN_ERROR_CAUSES: [(&str, &str); 6] = [
+    ("--enable-helm", "the kustomization inflates a Helm chart, which rollproof does not enable"),
+    ("external plugins disabled", "the kustomization needs a plugin or function, which rollproof does not enable"),
+    ("missing in charts/", "the chart's dependencies are missing; run `helm dependency build` first"),
+    ("execution error at", "a template rejects the chart's default values"),
+    ("no such file or directory", "it refers to a file that does not exist"),
+    ("yaml: line", "a file is not valid YAML"),
+];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum RenderTool {
+    Kustomize,
+    Helm,
+}
+
+/// A directory that kustomize or helm can render.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct HelmOrKustomizeDir {
+    directory: PathBuf,
+    tool: RenderTool,
+}
+
+impl HelmOrKustomizeDir {
+    /// Recognizes a kustomization or a chart, given as its directory or as its `kustomization.yaml` or `Chart.yaml`.
+    /// Subdirectories are not searched: a base and its overlays are alternatives, and only the user can choose.
+    pub(crate) fn detect(path: &Path) -> Option<HelmOrKustomizeDir> {
+        RENDER_TOOL_BY_MARKER_FILE.iter().find_map(|&(marker, tool)| {
+            let file = if path.is_dir() { path.join(marker) } else { path.to_owned() };
+            let parent = file.parent().filter(|_| file.ends_with(marker) && file.is_file())?;
+            let directory = if parent.as_os_str().is_empty() { Path::new(".") } else { parent };
+            Some(HelmOrKustomizeDir { directory: directory.to_owned(), tool })
+        })
+    }
+
+    /// The name of the rendered text in messages. Line numbers refer to the tool's output.
+    pub(crate) fn rendered_output_label(&self) -> String {
+        format!("{} (rendered)", self.directory.display())
+    }
+
+    /// Runs kustomize or helm and returns the manifests.
+    pub(crate) fn render_manifests(&self, cancel_flag: &AtomicBool) -> Result<Vec<u8>, Message> {
+        let place = self.directory.display().to_string();
+        let attempt = |mut command: Command, arguments: &[&str]| {
+            // The leading `./` keeps the tool from taking the directory for a flag or a repository URL.
+            command.args(arguments).arg(Path::new(".").join(&self.directory));
+            let shown = format!("{} {} {place}", command.get_program().display(), arguments.join(" "));
+            subprocess::run_with_timeout(&mut command, RENDER_TIMEOUT, cancel_flag)
+                .map(|output| manifests_from_output(output, &shown, &place))
+        };
+        match self.tool {
+            RenderTool::Helm => {
+                let mut helm = Command::new("helm");
+                helm.env("HELM_NO_PLUGINS", "1");
+                // Test hooks are bare pods that never run in production.
+                attempt(helm, &["template", "--skip-tests"]).map_err(|error| error.to_message("helm", &place))?
+            }
+            RenderTool::Kustomize => match attempt(Command::new("kustomize"), &["build"]) {
+                Err(RunError::NotInstalled) => attempt(subprocess::kubectl_command(), &["kustomize"]),
+                ran => ran,
+            }
+            .map_err(|error| error.to_message("kustomize", &place))?,
+        }
+    }
+}
+
+fn manifests_from_output(output: ProgramOutput, command: &str, place: &str) -> Result<Vec<u8>, Message> {
+    let error = |text: String| Message::error(code::PROGRAM, place, text);
+    if !output.succeeded {
+        let cause = KNOWN_ERROR_CAUSES.iter().find(|(phrase, _)| output.stderr.contains(phrase));
+        let cause = cause.map(|(_, cause)| format!(": {cause}")).unwrap_or_default();
+        return Err(error(format!("`{command}` failed{cause}")).with_help(
+            "run that command to see its error, which is hidden here because it can quote configuration values;\n\
+             if it needs more flags, pipe its output to rollproof and pass `-` instead of the directory",
+        ));
+    }
+    if output.stdout.trim_ascii().is_empty() {
+        return Err(error(format!("`{command}` printed no manifests"))
+            .with_help("render the directory with the values that you deploy, and pipe the output to rollproof"));
+    }
+    Ok(output.stdout)
+}

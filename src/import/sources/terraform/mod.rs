@@ -1,0 +1,129 @@
+//! Recognizes Terraform and OpenTofu files that describe a cluster. The output of `terraform show -json` is read for
+//! EKS, GKE and AKS. Any other such file is reported as not simulated.
+//!
+//! A state or plan holds secrets, so it never reaches the general parser, whose errors quote the input. [`show`] turns
+//! each cluster and node pool into a small document of the attributes that the import needs, and [`sensitive`] keeps
+//! sensitive values out of those documents.
+
+mod attributes;
+mod sensitive;
+mod show;
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use super::read::{Document, Files};
+use crate::import::message::{Message, code};
+
+/// The API group of the documents that stand for Terraform resources. Their `kind` is the resource type.
+pub(crate) const TERRAFORM_PSEUDO_API_GROUP: &str = "terraform-show";
+pub(crate) const EKS_CLUSTER_TF_TYPE: &str = "aws_eks_cluster";
+pub(crate) const EKS_NODE_GROUP_TF_TYPE: &str = "aws_eks_node_group";
+pub(crate) const GKE_CLUSTER_TF_TYPE: &str = "google_container_cluster";
+pub(crate) const GKE_NODE_POOL_TF_TYPE: &str = "google_container_node_pool";
+pub(crate) const AKS_CLUSTER_TF_TYPE: &str = "azurerm_kubernetes_cluster";
+pub(crate) const AKS_NODE_POOL_TF_TYPE: &str = "azurerm_kubernetes_cluster_node_pool";
+
+/// Endings of the resource types that describe a cluster or its nodes, such as `aws_eks_cluster`.
+const CLUSTER_RESOURCE_SUFFIXES: [&str; 12] = [
+    "_container_cluster",
+    "_containerengine_cluster",
+    "_eks_cluster",
+    "_eks_node_group",
+    "_k8s_cluster",
+    "_k8s_pool",
+    "_kubernetes_cluster",
+    "_lke_cluster",
+    "_node_pool",
+    "kops_cluster",
+    "kops_instance_group",
+    "rancher2_cluster_v2",
+];
+
+/// Parts of the sources of public modules that create a cluster, from the registry or from Git.
+const CLUSTER_MODULE_SOURCES: [&str; 6] = [
+    "terraform-aws-modules/eks/aws",
+    "terraform-aws-modules/terraform-aws-eks",
+    "/kubernetes-engine/google",
+    "terraform-google-kubernetes-engine",
+    "Azure/aks/azurerm",
+    "containerservice-managedcluster",
+];
+
+/// Whether the file name is that of a Terraform or OpenTofu configuration or state file.
+pub(crate) fn has_terraform_extension(path: &Path) -> bool {
+    let name = path.to_string_lossy();
+    [".tf", ".tf.json", ".tofu", ".tofu.json", ".tfstate"].iter().any(|ending| name.ends_with(ending))
+}
+
+/// Whether a file is a Terraform configuration, a state file or the output of `terraform show -json`.
+pub(crate) fn is_terraform_file(file_name: &str, text: &str) -> bool {
+    /// The JSON output has its `terraform_version` within this many characters; an estimate.
+    const TERRAFORM_VERSION_SEARCH_CHARS: usize = 100;
+    let header: String = text.chars().take(TERRAFORM_VERSION_SEARCH_CHARS).collect();
+    has_terraform_extension(Path::new(file_name))
+        || header.starts_with('{') && header.contains("\"terraform_version\"")
+        || is_terraform_show_json(text)
+}
+
+/// Whether `text` is the output of `terraform show -json`, with its keys in any order.
+fn is_terraform_show_json(text: &str) -> bool {
+    // A Terraform wrapper may print a log line before the JSON. Such a file must be reported as an error, not skipped.
+    let has_json = text.trim_start().starts_with('{') || text.contains("\n{\"format_version\"");
+    has_json && ["\"root_module\"", "\"format_version\""].iter().all(|key| text.contains(key))
+}
+
+impl Files {
+    /// Reads the most recently registered input file as a Terraform file. Returns false if it describes no cluster.
+    pub(crate) fn add_terraform_file(&mut self, name: &str, text: &str) -> bool {
+        let shown = match is_terraform_show_json(text).then(|| show::parse_show_json(name, text)) {
+            Some(Ok(shown)) => shown,
+            Some(Err(error)) => show::ParsedTerraformShowOutput { documents: Vec::new(), messages: vec![error] },
+            None => show::ParsedTerraformShowOutput::default(),
+        };
+        let is_read = !shown.documents.is_empty() || !shown.messages.is_empty();
+        let unread = (!is_read).then(|| unread_cluster_file_warning(name, text)).flatten();
+        let describes_a_cluster = is_read || unread.is_some();
+        let file = self.file_names.len() as u32 - 1;
+        self.documents.extend(shown.documents.into_iter().map(|node| Document { file_index: file, node }));
+        self.messages.extend(shown.messages.into_iter().chain(unread));
+        self.drop_unread_tf_file_warnings();
+        describes_a_cluster
+    }
+
+    /// Drops the warnings about configuration and state files once the output of `terraform show -json` stands in for
+    /// them.
+    fn drop_unread_tf_file_warnings(&mut self) {
+        let resources = self.documents.iter().filter(|document| show::is_terraform_resource(&document.node));
+        let read: BTreeSet<&str> =
+            resources.map(|document| self.file_names[document.file_index as usize].as_str()).collect();
+        let is_unread = |file: &str| has_terraform_extension(Path::new(file)) && !read.contains(file);
+        let is_superseded = |message: &Message| {
+            message.code == code::TERRAFORM && message.place.rsplit_once(':').is_some_and(|(file, _)| is_unread(file))
+        };
+        self.messages.retain(|message| read.is_empty() || !is_superseded(message));
+    }
+}
+
+/// The warning for a Terraform file that is not read, if it describes a cluster.
+fn unread_cluster_file_warning(name: &str, text: &str) -> Option<Message> {
+    let line = text.lines().position(declares_cluster_or_node_pool)? + 1;
+    let text = "this Terraform file describes a cluster, but rollproof has not seen its node pools and upgrade \
+                settings: it reads only the output of `terraform show -json`, for EKS, GKE and AKS";
+    let help = "add the output of `terraform show -json` to the input, read the cluster with --context NAME, or set \
+                `[[node_pool]]` and `[strategy]` in the imported scenario";
+    Some(Message::warning(code::TERRAFORM, format!("{name}:{line}"), text).with_help(help))
+}
+
+/// Whether a line of Terraform declares a cluster or node pool. `data` blocks and IAM submodules do not count.
+fn declares_cluster_or_node_pool(line: &str) -> bool {
+    let line = line.trim_start();
+    let mut strings = line.split('"').skip(1).step_by(2);
+    if line.starts_with("source") {
+        let is_access_only = ["aws-auth", "workload-identity", "modules/auth"].iter().any(|name| line.contains(name));
+        return !is_access_only && CLUSTER_MODULE_SOURCES.iter().any(|module| line.contains(module));
+    }
+    (line.starts_with("resource") || line.starts_with(['{', '"']))
+        && strings
+            .any(|word| CLUSTER_RESOURCE_SUFFIXES.iter().any(|ending| word.ends_with(ending)) && !word.contains('.'))
+}

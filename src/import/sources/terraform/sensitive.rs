@@ -1,0 +1,134 @@
+//! Copies attributes out of Terraform's JSON output without their sensitive values.
+//!
+//! Source: Terraform documentation, "JSON Output Format". A mask has the structure of the value that it describes, with
+//! `true` in place of each sensitive part.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use crate::import::syntax::tree::{YamlNode, YamlValue};
+
+/// The shortest sensitive text, in bytes, that is also withheld where it is not marked. Shorter ones, such as "1" or
+/// "10%", equal unrelated settings by chance. Estimate.
+const MIN_SECRET_BYTES_FOR_EXACT_MATCH: usize = 4;
+/// The shortest sensitive text, in bytes, that is also withheld as part of a longer text. Estimate.
+const MIN_SECRET_BYTES_FOR_SUBSTRING_MATCH: usize = 8;
+
+/// A JSON value with the masks that mark its sensitive parts.
+#[derive(Clone, Debug)]
+pub(super) struct MaskedJson<'j> {
+    /// The value, including its sensitive parts. Only for comparisons; [`SensitiveStrings::redacted_copy`] is the way
+    /// to the output.
+    pub(super) raw: &'j Value,
+    masks: Vec<&'j Value>,
+}
+
+impl<'j> MaskedJson<'j> {
+    pub(super) fn new(raw: &'j Value, masks: impl IntoIterator<Item = &'j Value>) -> MaskedJson<'j> {
+        MaskedJson { raw, masks: masks.into_iter().filter(|mask| !mask.is_null()).collect() }
+    }
+
+    fn is_sensitive(&self) -> bool {
+        self.masks.iter().any(|mask| mask.as_bool() == Some(true))
+    }
+
+    /// The part of a list or map at `index`. All parts of a sensitive value are sensitive.
+    fn child_at(&self, index: impl serde_json::value::Index) -> Option<MaskedJson<'j>> {
+        let narrow = |mask: &&'j Value| if mask.is_boolean() { Some(*mask) } else { mask.get(&index) };
+        Some(MaskedJson::new(self.raw.get(&index)?, self.masks.iter().filter_map(narrow)))
+    }
+
+    pub(super) fn items(&self) -> impl Iterator<Item = MaskedJson<'j>> + '_ {
+        (0..self.raw.as_array().map_or(0, Vec::len)).filter_map(|index| self.child_at(index))
+    }
+
+    fn entries(&self) -> impl Iterator<Item = (&'j str, MaskedJson<'j>)> + '_ {
+        let keys = self.raw.as_object().into_iter().flat_map(|map| map.keys());
+        keys.filter_map(|key| Some((key.as_str(), self.child_at(key)?)))
+    }
+
+    /// Looks up a dotted path, in which a nested block stands for the first item of its list. Returns `None` if the
+    /// attribute is missing, as it is in a plan if its value is not known yet, and null if it is not set.
+    pub(super) fn get(&self, path: &str) -> Option<MaskedJson<'j>> {
+        path.split('.').try_fold(self.clone(), |at, key| {
+            let block = if at.raw.is_array() { at.child_at(0) } else { Some(at) };
+            match block.filter(|block| !block.raw.is_null()) {
+                Some(block) => block.child_at(key),
+                None => Some(MaskedJson::new(&Value::Null, [])),
+            }
+        })
+    }
+}
+
+/// The texts that are marked as sensitive anywhere in a file. Providers repeat configured values in computed
+/// attributes, where Terraform does not mark them.
+#[derive(Debug, Default)]
+pub(super) struct SensitiveStrings<'j>(BTreeSet<&'j str>);
+
+/// A copy of a Terraform value with its sensitive parts removed.
+pub(super) struct RedactedCopy {
+    /// The value without its sensitive parts, or `None` if nothing is left or it is not set.
+    pub(super) node: Option<YamlNode>,
+    pub(super) is_incomplete: bool,
+}
+
+impl<'j> SensitiveStrings<'j> {
+    pub(super) fn add_sensitive_strings_of(&mut self, value: &MaskedJson<'j>) {
+        if value.masks.is_empty() {
+            return;
+        }
+        let text =
+            value.raw.as_str().filter(|text| value.is_sensitive() && text.len() >= MIN_SECRET_BYTES_FOR_EXACT_MATCH);
+        self.0.extend(text);
+        value
+            .items()
+            .chain(value.entries().map(|(_, part)| part))
+            .for_each(|part| self.add_sensitive_strings_of(&part));
+    }
+
+    fn any_appears_in(&self, text: &str) -> bool {
+        self.0.contains(text)
+            || self.0.iter().any(|it| it.len() >= MIN_SECRET_BYTES_FOR_SUBSTRING_MATCH && text.contains(it))
+    }
+
+    /// Copies `value` without its sensitive parts. Every part of the copy is located at `line`.
+    pub(super) fn redacted_copy(&self, value: &MaskedJson<'_>, line: u32) -> RedactedCopy {
+        let mut is_incomplete = false;
+        let node = self.copy_non_sensitive_parts(value, line, &mut is_incomplete);
+        RedactedCopy { node, is_incomplete }
+    }
+
+    fn copy_non_sensitive_parts(
+        &self,
+        value: &MaskedJson<'_>,
+        line: u32,
+        is_incomplete: &mut bool,
+    ) -> Option<YamlNode> {
+        let is_unset = match value.raw {
+            Value::Null => true,
+            Value::Array(items) => items.is_empty(),
+            Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Object(_) => false,
+        };
+        if is_unset {
+            return None;
+        }
+        let has_secret_key = value.raw.as_object().is_some_and(|map| map.keys().any(|key| self.any_appears_in(key)));
+        if value.is_sensitive() || has_secret_key || value.raw.as_str().is_some_and(|text| self.any_appears_in(text)) {
+            *is_incomplete = true;
+            return None;
+        }
+        let mut copy = |part: &MaskedJson<'_>| self.copy_non_sensitive_parts(part, line, is_incomplete);
+        let value = match value.raw {
+            Value::Array(_) => YamlValue::List(value.items().filter_map(|item| copy(&item)).collect()),
+            Value::Object(_) => {
+                YamlValue::Map(value.entries().filter_map(|(key, part)| Some((key.into(), copy(&part)?))).collect())
+            }
+            Value::String(text) => YamlValue::Scalar { text: text.as_str().into(), quoted: true },
+            Value::Null | Value::Bool(_) | Value::Number(_) => {
+                YamlValue::Scalar { text: value.raw.to_string().into(), quoted: false }
+            }
+        };
+        Some(YamlNode { line, value })
+    }
+}

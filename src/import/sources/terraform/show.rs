@@ -1,0 +1,377 @@
+//! Turns the clusters and node pools in the output of `terraform show -json`, for a state or a plan, into documents.
+//!
+//! A document has the resource type as its `kind` and the resource's address as its name. `values` maps the dotted
+//! paths in [`attributes`](super::attributes) to their values. `version` is the Kubernetes version before the plan is
+//! applied, and `target` the one to which the plan changes it. A node pool has its cluster's address in `cluster`.
+//!
+//! Source: Terraform documentation, "JSON Output Format".
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+
+use super::attributes::{
+    MANAGED_KUBERNETES_SERVICES, ManagedServiceSchema, REQUESTED_VERSION_ATTRIBUTES, RUNNING_VERSION_ATTRIBUTES,
+    SUBNET_ATTRIBUTES,
+};
+use super::sensitive::{MaskedJson, SensitiveStrings};
+use super::{GKE_CLUSTER_TF_TYPE, TERRAFORM_PSEUDO_API_GROUP};
+use crate::base::CollectBTreeMap;
+use crate::config::code as config_code;
+use crate::import::message::{Message, code};
+use crate::import::syntax::tree::{YamlNode, YamlValue};
+
+/// The node pool that GKE creates with a cluster.
+const GKE_DEFAULT_POOL_NAME: &str = "default-pool";
+
+/// The documents and messages parsed from `terraform show -json` output for a state or a plan.
+#[derive(Debug, Default)]
+pub(super) struct ParsedTerraformShowOutput {
+    pub(super) documents: Vec<YamlNode>,
+    pub(super) messages: Vec<Message>,
+}
+
+/// One instance of a Terraform resource, or a node pool that is defined inside a cluster.
+#[derive(Clone, Debug)]
+struct Resource<'j> {
+    address: String,
+    resource_type: &'j str,
+    is_managed: bool,
+    /// The attributes in a state, or those after a plan is applied.
+    values: MaskedJson<'j>,
+    /// The Terraform resource's attributes before the plan is applied.
+    values_before_apply: Option<MaskedJson<'j>>,
+}
+
+impl<'j> Resource<'j> {
+    /// Looks up an attribute. If a plan does not know its value yet, returns the value before the plan.
+    fn attribute(&self, path: &str) -> Option<MaskedJson<'j>> {
+        self.values.get(path).or_else(|| self.values_before_apply.as_ref()?.get(path))
+    }
+
+    /// The text of an attribute, which may be sensitive. Only for comparisons.
+    fn unredacted_text(&self, path: &str) -> Option<&'j str> {
+        self.attribute(path)?.raw.as_str().filter(|text| !text.is_empty())
+    }
+
+    fn is_true_at(&self, path: &str) -> bool {
+        self.attribute(path).is_some_and(|value| value.raw.as_bool() == Some(true))
+    }
+
+    /// The number of leading dot-separated parts that two Terraform resource addresses share. More means closer
+    /// modules.
+    fn common_address_prefix_len(&self, other: &Resource<'_>) -> usize {
+        self.address.split('.').zip(other.address.split('.')).take_while(|(own, other)| own == other).count()
+    }
+}
+
+/// Whether a document was made from a Terraform resource.
+pub(super) fn is_terraform_resource(document: &YamlNode) -> bool {
+    document.child("apiVersion").and_then(YamlNode::text).is_some_and(|api| api.starts_with(TERRAFORM_PSEUDO_API_GROUP))
+}
+
+/// Reads the output of `terraform show -json`. No message quotes a value of the input.
+pub(super) fn parse_show_json(name: &str, text: &str) -> Result<ParsedTerraformShowOutput, Message> {
+    let root: Value = serde_json::from_str(text).map_err(|error| {
+        let problem = if error.is_eof() { "ends too early" } else { "is not valid JSON" };
+        let place = format!("{name}:{}:{}", error.line(), error.column());
+        Message::error(config_code::SYNTAX, place, format!("this output of `terraform show -json` {problem}"))
+            .with_help("write it again, with only the command's standard output in the file")
+    })?;
+    if !root["format_version"].as_str().is_some_and(|version| matches!(version.split('.').next(), Some("0" | "1"))) {
+        let text = "this output of `terraform show -json` has a `format_version` other than 1.x";
+        let help = "upgrade rollproof, or read the cluster with --context NAME";
+        return Err(Message::error(code::TERRAFORM, name, text).with_help(help));
+    }
+    let (resources, secrets) = resources_and_secrets(&root);
+    let mut reader = TerraformShowReader {
+        file_name: name,
+        text,
+        resources: &resources,
+        secrets,
+        output: ParsedTerraformShowOutput::default(),
+    };
+    for service in &MANAGED_KUBERNETES_SERVICES {
+        reader.read_clusters_and_pools(service);
+        reader.warn_about_planned_deletions(&root, service);
+    }
+    reader.report_self_managed_nodes();
+    Ok(reader.output)
+}
+
+fn json_array_items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+/// Returns the resources of a Terraform module and of all its descendant modules.
+fn module_resources(module: &Value) -> Vec<&Value> {
+    json_array_items(&module["resources"])
+        .chain(json_array_items(&module["child_modules"]).flat_map(module_resources))
+        .collect()
+}
+
+fn address_of(resource: &Value) -> &str {
+    resource["address"].as_str().unwrap_or_default()
+}
+
+/// The resources of a state, or those that exist after a plan is applied, and the sensitive texts of the whole file.
+fn resources_and_secrets(root: &Value) -> (Vec<Resource<'_>>, SensitiveStrings<'_>) {
+    let current = root.get("planned_values").unwrap_or(&root["values"]);
+    let prior = &root["prior_state"]["values"];
+    let changes: BTreeMap<&str, &Value> =
+        json_array_items(&root["resource_changes"]).map(|change| (address_of(change), &change["change"])).collect_map();
+    let change_of = |resource: &Value| changes.get(address_of(resource)).copied().unwrap_or(&Value::Null);
+    let mut secrets = SensitiveStrings::default();
+    let mut before = BTreeMap::new();
+    for (address, change) in &changes {
+        let old = MaskedJson::new(&change["before"], [&change["before_sensitive"]]);
+        secrets.add_sensitive_strings_of(&old);
+        secrets.add_sensitive_strings_of(&MaskedJson::new(&change["after"], [&change["after_sensitive"]]));
+        before.extend(old.raw.is_object().then_some((*address, old)));
+    }
+    let old_resources = module_resources(&prior["root_module"]);
+    for resource in &old_resources {
+        let masks = [&resource["sensitive_values"], &change_of(resource)["before_sensitive"]];
+        let old = MaskedJson::new(&resource["values"], masks);
+        secrets.add_sensitive_strings_of(&old);
+        before.insert(address_of(resource), old);
+    }
+    for output in [current, prior].into_iter().filter_map(|values| values["outputs"].as_object()).flatten() {
+        secrets.add_sensitive_strings_of(&MaskedJson::new(&output.1["value"], [&output.1["sensitive"]]));
+    }
+    for (name, variable) in root["variables"].as_object().into_iter().flatten() {
+        let declared = &root["configuration"]["root_module"]["variables"][name];
+        secrets.add_sensitive_strings_of(&MaskedJson::new(&variable["value"], [&declared["sensitive"]]));
+    }
+    // A plan lists the data sources that it has already read only in its prior state.
+    let data_sources = old_resources.into_iter().filter(|resource| resource["mode"] == "data");
+    let mut resources = Vec::new();
+    for resource in module_resources(&current["root_module"]).into_iter().chain(data_sources) {
+        let masks = [&resource["sensitive_values"], &change_of(resource)["after_sensitive"]];
+        let values = MaskedJson::new(&resource["values"], masks);
+        secrets.add_sensitive_strings_of(&values);
+        resources.push(Resource {
+            address: address_of(resource).to_owned(),
+            resource_type: resource["type"].as_str().unwrap_or_default(),
+            is_managed: resource["mode"] != "data" && resource.get("deposed_key").is_none(),
+            values,
+            values_before_apply: before.get(address_of(resource)).cloned(),
+        });
+    }
+    (resources, secrets)
+}
+
+/// The node pools that `cluster` defines itself. `standalone_pools` are the pools that have their own resource, which a
+/// GKE cluster lists as well.
+fn pools_defined_in_cluster<'j>(
+    cluster: &Resource<'j>,
+    service: &'j ManagedServiceSchema,
+    standalone_pools: &[&Resource<'j>],
+) -> Vec<Resource<'j>> {
+    let Some(block) = service.inline_pools.filter(|_| !cluster.is_true_at("enable_autopilot")) else {
+        return Vec::new();
+    };
+    let listed = |list: Option<MaskedJson<'j>>| list.map_or_else(Vec::new, |list| list.items().collect());
+    let old = listed(cluster.values_before_apply.as_ref().and_then(|before| before.get(block)));
+    let pool = |(index, values): (usize, MaskedJson<'j>)| Resource {
+        address: format!("{}.{block}[{index}]", cluster.address),
+        resource_type: service.pool_type,
+        is_managed: true,
+        values_before_apply: old.iter().find(|old| old.raw["name"] == values.raw["name"]).cloned(),
+        values,
+    };
+    let mut pools: Vec<Resource<'j>> = listed(cluster.attribute(block)).into_iter().enumerate().map(pool).collect();
+    pools.retain(|pool| {
+        let name = pool.unredacted_text("name");
+        let is_removed = cluster.is_true_at("remove_default_node_pool") && name == Some(GKE_DEFAULT_POOL_NAME);
+        !is_removed && !standalone_pools.iter().any(|other| name.is_some() && other.unredacted_text("name") == name)
+    });
+    // A GKE cluster that does not exist yet describes its default pool with its own attributes.
+    let is_new = cluster.resource_type == GKE_CLUSTER_TF_TYPE && cluster.attribute(block).is_none();
+    if is_new && !cluster.is_true_at("remove_default_node_pool") {
+        let address = format!("{}.{GKE_DEFAULT_POOL_NAME}", cluster.address);
+        pools.push(Resource { address, resource_type: service.pool_type, ..cluster.clone() });
+    }
+    pools
+}
+
+/// The cluster of a node pool: the one that it names or, if that is ambiguous or not known yet, the closest one.
+fn find_cluster_of_pool<'r, 'j>(
+    pool: &Resource<'j>,
+    service: &ManagedServiceSchema,
+    clusters: &[&'r Resource<'j>],
+) -> Option<&'r Resource<'j>> {
+    let reference = pool.unredacted_text(service.cluster_reference);
+    let is_named = |cluster: &Resource<'_>| {
+        reference.is_some() && ["name", "id"].iter().any(|it| cluster.unredacted_text(it) == reference)
+    };
+    clusters.iter().copied().rev().max_by_key(|cluster| (is_named(cluster), pool.common_address_prefix_len(cluster)))
+}
+
+type YamlMapEntries = Vec<(Box<str>, YamlNode)>;
+
+/// Converts one file of `terraform show -json` output into documents and messages.
+struct TerraformShowReader<'r, 'j> {
+    file_name: &'r str,
+    text: &'r str,
+    resources: &'r [Resource<'j>],
+    secrets: SensitiveStrings<'j>,
+    output: ParsedTerraformShowOutput,
+}
+
+impl<'r, 'j> TerraformShowReader<'r, 'j> {
+    fn managed_resources_of_type(&self, resource_type: &str) -> Vec<&'r Resource<'j>> {
+        self.resources.iter().filter(|it| it.is_managed && it.resource_type == resource_type).collect()
+    }
+
+    /// The first line that mentions the resource at `address`.
+    fn first_line_mentioning(&self, address: &str) -> u32 {
+        let start = self.text.find(&Value::from(address).to_string()).unwrap_or(0);
+        u32::try_from(self.text[..start].matches('\n').count() + 1).unwrap_or(u32::MAX)
+    }
+
+    fn warn(&mut self, line: u32, text: String, help: &str) {
+        let warning = Message::warning(code::TERRAFORM, format!("{}:{line}", self.file_name), text);
+        self.output.messages.push(warning.with_help(help));
+    }
+
+    fn read_clusters_and_pools(&mut self, service: &'static ManagedServiceSchema) {
+        let (clusters, pools) =
+            (self.managed_resources_of_type(service.cluster_type), self.managed_resources_of_type(service.pool_type));
+        let owner = |pool: &Resource<'j>| find_cluster_of_pool(pool, service, &clusters).map(|it| it.address.as_str());
+        for cluster in &clusters {
+            let (address, line) = (cluster.address.as_str(), self.first_line_mentioning(&cluster.address));
+            self.add_resource_as_document(cluster, service.cluster_attributes, None, line);
+            let own: Vec<&Resource<'j>> = pools.iter().copied().filter(|pool| owner(pool) == Some(address)).collect();
+            for pool in pools_defined_in_cluster(cluster, service, &own) {
+                self.add_resource_as_document(&pool, service.pool_attributes, Some(address), line);
+            }
+        }
+        self.warn_if_pools_span_clusters(service, &pools, clusters.len());
+        for pool in &pools {
+            self.add_resource_as_document(
+                pool,
+                service.pool_attributes,
+                owner(pool),
+                self.first_line_mentioning(&pool.address),
+            );
+        }
+    }
+
+    fn add_resource_as_document(
+        &mut self,
+        resource: &Resource<'j>,
+        attributes: &str,
+        cluster: Option<&str>,
+        line: u32,
+    ) {
+        let text = |text: &str| YamlNode { line, value: YamlValue::Scalar { text: text.into(), quoted: true } };
+        let map = |entries: YamlMapEntries| YamlNode { line, value: YamlValue::Map(entries) };
+        let mut entries: YamlMapEntries = vec![
+            ("apiVersion".into(), text(&format!("{TERRAFORM_PSEUDO_API_GROUP}/v1"))),
+            ("kind".into(), text(resource.resource_type)),
+            ("metadata".into(), map(vec![("name".into(), text(&resource.address))])),
+            ("values".into(), map(self.copy_attributes(resource, attributes, line))),
+        ];
+        entries.extend(cluster.map(|address| ("cluster".into(), text(address))));
+        entries.extend(self.current_and_target_versions(resource, line));
+        if let Some(subnet) = self.azure_subnet_of_pool(resource) {
+            entries.push(("subnet".into(), map(self.copy_attributes(subnet, SUBNET_ATTRIBUTES, line))));
+        }
+        self.output.documents.push(map(entries));
+    }
+
+    /// Warns if the node pools refer to more clusters than the Terraform file describes, because they would be
+    /// simulated as one cluster.
+    fn warn_if_pools_span_clusters(
+        &mut self,
+        service: &ManagedServiceSchema,
+        pools: &[&Resource<'j>],
+        cluster_count: usize,
+    ) {
+        let references =
+            pools.iter().filter_map(|pool| pool.unredacted_text(service.cluster_reference)?.rsplit('/').next());
+        if let Some(first) = pools.first().filter(|_| BTreeSet::from_iter(references).len() > cluster_count.max(1)) {
+            let text = "the node pools in this file belong to several clusters, but are simulated as one".to_owned();
+            let fix = "leave out the others with --exclude 'default/ADDRESS', then accept this gap";
+            self.warn(self.first_line_mentioning(&first.address), text, fix);
+        }
+    }
+
+    fn azure_subnet_of_pool(&self, pool: &Resource<'j>) -> Option<&'r Resource<'j>> {
+        let id = pool.unredacted_text("vnet_subnet_id")?;
+        let mut subnets = self.resources.iter().filter(|it| it.resource_type == "azurerm_subnet");
+        subnets.find(|subnet| subnet.unredacted_text("id").is_some_and(|own| own.eq_ignore_ascii_case(id)))
+    }
+
+    /// Copies the attributes that are set, and warns about those that matter but are sensitive.
+    fn copy_attributes(&mut self, resource: &Resource<'j>, attributes: &str, line: u32) -> YamlMapEntries {
+        let (mut entries, mut withheld) = (YamlMapEntries::new(), Vec::new());
+        // A node pool's name is needed to match its settings to its Nodes. Other resources' names are only for display.
+        let is_pool = MANAGED_KUBERNETES_SERVICES.iter().any(|service| service.pool_type == resource.resource_type);
+        for path in attributes.split_whitespace() {
+            let Some(value) = resource.attribute(path).filter(|value| *value.raw != "") else { continue };
+            let copied = self.secrets.redacted_copy(&value, line);
+            entries.extend(copied.node.map(|node| (path.into(), node)));
+            withheld.extend((copied.is_incomplete && (is_pool || !path.ends_with("name"))).then_some(path));
+        }
+        self.warn_about_sensitive_values(resource, &withheld, line);
+        entries
+    }
+
+    fn current_and_target_versions(&mut self, resource: &Resource<'j>, line: u32) -> YamlMapEntries {
+        let text_at =
+            |values: &MaskedJson<'j>, path: &str| values.get(path).filter(|it| it.raw.is_string() && *it.raw != "");
+        let old = resource.values_before_apply.as_ref().unwrap_or(&resource.values);
+        let running = RUNNING_VERSION_ATTRIBUTES.split(' ').find_map(|path| Some((path, text_at(old, path)?)));
+        let changed = |path| {
+            let new = text_at(&resource.values, path)?;
+            text_at(old, path).is_none_or(|old| old.raw != new.raw).then_some((path, new))
+        };
+        let mut entries = YamlMapEntries::new();
+        for (key, found) in
+            [("version", running), ("target", REQUESTED_VERSION_ATTRIBUTES.split(' ').find_map(changed))]
+        {
+            let Some((path, value)) = found else { continue };
+            match self.secrets.redacted_copy(&value, line).node {
+                Some(node) => entries.push((key.into(), node)),
+                None => self.warn_about_sensitive_values(resource, &[path], line),
+            }
+        }
+        entries
+    }
+
+    fn warn_about_sensitive_values(&mut self, resource: &Resource<'j>, paths: &[&str], line: u32) {
+        if !paths.is_empty() {
+            let text = format!("{} has sensitive values in {}, which are not read", resource.address, paths.join(", "));
+            self.warn(line, text, "set the corresponding keys in the imported scenario");
+        }
+    }
+
+    /// Warns about each cluster and node pool that a plan deletes or replaces, which no rolling upgrade does.
+    fn warn_about_planned_deletions(&mut self, root: &Value, service: &ManagedServiceSchema) {
+        for change in json_array_items(&root["resource_changes"]) {
+            let is_ours = change["type"] == service.cluster_type || change["type"] == service.pool_type;
+            let has_action = |action: &str| json_array_items(&change["change"]["actions"]).any(|it| it == action);
+            if is_ours && change["mode"] != "data" && has_action("delete") {
+                let (address, verb) = (address_of(change), if has_action("create") { "replaces" } else { "deletes" });
+                let text = format!("the plan {verb} {address}; removing all its nodes at once is not simulated");
+                let help = "add the new node pool in one plan, drain the old one, and delete it in a second plan; \
+                            `--strategy blue-green-manual` simulates that";
+                self.warn(self.first_line_mentioning(address), text, help);
+            }
+        }
+    }
+
+    /// Warns about Auto Scaling groups whose instances join an EKS cluster outside a managed node group.
+    fn report_self_managed_nodes(&mut self) {
+        let joins = |tag: &Value| tag["key"].as_str().is_some_and(|key| key.starts_with("kubernetes.io/cluster/"));
+        for group in self.managed_resources_of_type("aws_autoscaling_group") {
+            if json_array_items(&group.values.raw["tag"]).any(joins) {
+                let text = format!("{} is a group of self-managed nodes, which is not read", group.address);
+                let help = "read the cluster with --context NAME, or add a `[[node_pool]]` to the imported scenario";
+                self.warn(self.first_line_mentioning(&group.address), text, help);
+            }
+        }
+    }
+}

@@ -1,0 +1,184 @@
+//! Lists a directory tree before any file is opened, so that a tree that is too large or too deep is rejected early.
+
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use super::kustomize;
+use super::terraform::has_terraform_extension;
+use crate::import::syntax::pattern::Pattern;
+use crate::import::syntax::unrendered::has_template_file_extension;
+
+/// The maximum number of files and subdirectories below one directory. A large company's repository has tens of
+/// thousands; a home directory or a whole disk has more.
+pub const MAX_ENTRIES: usize = 100_000;
+/// The maximum nesting depth of directories.
+pub const MAX_LEVELS: usize = 32;
+
+/// A file to read or a problem to report, found while listing a directory.
+#[derive(Debug)]
+pub(crate) enum WalkEntry {
+    /// A regular file whose name says YAML, JSON, a YAML or JSON template, or Terraform, with its size.
+    File(PathBuf, u64),
+    /// The directory of a Helm chart, whose files are templates.
+    HelmChart(PathBuf),
+    /// A symbolic link to a directory. It is not followed, because it may form a cycle.
+    DirectorySymlink(PathBuf),
+    /// A path whose metadata cannot be read, usually a dangling symbolic link.
+    UnreadablePath {
+        path: PathBuf,
+        error: io::Error,
+        /// Whether the path has the name of a YAML or JSON file.
+        is_manifest: bool,
+    },
+    /// A directory that cannot be read.
+    UnreadableDirectory(PathBuf, io::Error),
+}
+
+/// The limit that a directory tree exceeds.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum WalkLimitError {
+    /// The tree has more than [`MAX_ENTRIES`] entries.
+    TooManyEntries,
+    /// This directory is nested more than [`MAX_LEVELS`] deep.
+    TooDeep(PathBuf),
+}
+
+/// Lists a directory recursively. Skips hidden and excluded paths, and does not follow links to directories.
+pub(crate) fn walk_directory(folder: &Path, exclude: &[Pattern]) -> Result<Vec<WalkEntry>, WalkLimitError> {
+    let mut walk = DirectoryWalker { entries: Vec::new(), remaining_entries: MAX_ENTRIES, exclude };
+    walk.visit_directory(folder, MAX_LEVELS)?;
+    Ok(walk.entries)
+}
+
+struct DirectoryWalker<'p> {
+    exclude: &'p [Pattern],
+    entries: Vec<WalkEntry>,
+    /// How many more directory entries may be listed.
+    remaining_entries: usize,
+}
+
+impl DirectoryWalker<'_> {
+    /// Whether the path matches an exclude pattern. A directory gets a trailing slash, so `*/docs/*` excludes it
+    /// without listing its contents.
+    fn is_excluded(&self, path: &Path) -> bool {
+        let name = || format!("{}{}", path.display(), if path.is_dir() { "/" } else { "" });
+        self.exclude.iter().any(|pattern| pattern.fits(&name()))
+    }
+
+    fn visit_directory(&mut self, folder: &Path, remaining_depth: usize) -> Result<(), WalkLimitError> {
+        let remaining_depth =
+            remaining_depth.checked_sub(1).ok_or_else(|| WalkLimitError::TooDeep(folder.to_owned()))?;
+        let entries = match fs::read_dir(folder) {
+            Ok(entries) => entries,
+            Err(error) => {
+                self.entries.push(WalkEntry::UnreadableDirectory(folder.to_owned(), error));
+                return Ok(());
+            }
+        };
+        let mut inside = Vec::new();
+        for entry in entries {
+            match entry.map(|entry| entry.path()) {
+                Ok(path) if self.is_excluded(&path) => {}
+                Ok(path) => {
+                    self.remaining_entries =
+                        self.remaining_entries.checked_sub(1).ok_or(WalkLimitError::TooManyEntries)?;
+                    inside.push(path);
+                }
+                Err(error) => {
+                    self.entries.push(WalkEntry::UnreadableDirectory(folder.to_owned(), error));
+                    return Ok(());
+                }
+            }
+        }
+        inside.sort();
+        if inside.iter().any(|path| path.ends_with("Chart.yaml")) {
+            self.entries.push(WalkEntry::HelmChart(folder.to_owned()));
+            return Ok(());
+        }
+        for path in inside.into_iter().filter(|path| !is_hidden(path)) {
+            // Follow symbolic links here: the files of a mounted ConfigMap are links.
+            let metadata = match fs::metadata(&path) {
+                Ok(metadata) => metadata,
+                Err(error) => {
+                    self.entries.push(WalkEntry::UnreadablePath {
+                        is_manifest: has_manifest_file_name(&path),
+                        path,
+                        error,
+                    });
+                    continue;
+                }
+            };
+            if metadata.is_dir() && path.is_symlink() {
+                self.entries.push(WalkEntry::DirectorySymlink(path));
+            } else if metadata.is_dir() {
+                self.visit_directory(&path, remaining_depth)?;
+            } else if metadata.is_file() && has_importable_file_name(&path) {
+                self.entries.push(WalkEntry::File(path, metadata.len()));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn is_hidden(path: &Path) -> bool {
+    path.file_name().is_some_and(|name| name.to_string_lossy().starts_with('.'))
+}
+
+fn has_importable_file_name(path: &Path) -> bool {
+    has_manifest_file_name(path)
+        || has_terraform_extension(path)
+        || has_template_file_extension(&path.to_string_lossy())
+}
+
+fn has_manifest_file_name(path: &Path) -> bool {
+    let ending = path.extension().map(|ending| ending.to_string_lossy().to_lowercase());
+    ending.is_some_and(|ending| matches!(ending.as_str(), "yaml" | "yml" | "json"))
+        || kustomize::KUSTOMIZATION_FILE_NAMES.iter().any(|name| path.ends_with(name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn directories_are_read_up_to_the_depth_limit_and_rejected_beyond_it() {
+        let home = tempfile::tempdir().expect("there is room");
+        let nested = |levels: usize| (1..levels).fold(home.path().to_owned(), |path, _| path.join("in"));
+        fs::create_dir_all(nested(MAX_LEVELS)).expect("there is room");
+        fs::write(nested(MAX_LEVELS).join("a.yaml"), "").expect("there is room");
+        assert!(matches!(
+            &walk_directory(home.path(), &[]).expect("it is near")[..],
+            [WalkEntry::File(path, 0)] if path.ends_with("a.yaml")
+        ));
+        fs::create_dir_all(nested(MAX_LEVELS + 1)).expect("there is room");
+        assert_eq!(
+            walk_directory(home.path(), &[]).expect_err("it is far"),
+            WalkLimitError::TooDeep(nested(MAX_LEVELS + 1))
+        );
+    }
+
+    #[test]
+    fn directory_with_too_many_entries_is_rejected() {
+        let home = tempfile::tempdir().expect("there is room");
+        for name in ["a", "b", "c"] {
+            fs::write(home.path().join(name), "").expect("there is room");
+        }
+        let with = |left| {
+            DirectoryWalker { entries: Vec::new(), remaining_entries: left, exclude: &[] }
+                .visit_directory(home.path(), MAX_LEVELS)
+        };
+        assert_eq!((with(3), with(2)), (Ok(()), Err(WalkLimitError::TooManyEntries)));
+    }
+
+    #[test]
+    #[cfg(unix)]
+    fn directory_links_are_reported_but_not_followed_and_devices_are_skipped() {
+        let home = tempfile::tempdir().expect("there is room");
+        std::os::unix::fs::symlink(home.path(), home.path().join("back")).expect("links work");
+        std::os::unix::fs::symlink("/dev/zero", home.path().join("endless.yaml")).expect("links work");
+        assert!(matches!(
+            &walk_directory(home.path(), &[]).expect("it ends")[..],
+            [WalkEntry::DirectorySymlink(path)] if path.ends_with("back")
+        ));
+    }
+}

@@ -1,0 +1,13 @@
+//! Parses text into trees of YAML or JSON values, and parses scalars such as quantities and versions.
+
+pub(super) mod internal_format;
+pub(super) mod json;
+pub(super) mod parse;
+pub(super) mod pattern;
+pub(super) mod quantity;
+pub(super) mod segments;
+pub(super) mod sniff;
+pub(super) mod tree;
+pub(super) mod unrendered;
+pub(super) mod versions;
+pub(super) mod yaml;

@@ -1,0 +1,141 @@
+//! Parses the text of one file, and distinguishes a syntax error from an unrendered template.
+
+use super::segments::{FileSegment, blank_out_log_lines, split_yaml_and_json_segments};
+use super::sniff::looks_like_manifest;
+use super::tree::YamlNode;
+use super::yaml::{self, DuplicateKey, MAX_DOCUMENTS, MAX_WIDTH, ParseError};
+use super::{json, unrendered};
+use crate::config::code as config_code;
+use crate::import::message::{Message, code};
+
+/// The help text for input that is not in a machine-readable format.
+pub(crate) const EXPORT_AS_YAML_HELP_TEXT: &str =
+    "export objects with `kubectl get -o yaml`; `rollproof import --print-command` prints the full command";
+
+/// How kubectl starts the line that reports a failed request, such as a kind that RBAC denies.
+const KUBECTL_SERVER_ERROR_PREFIX: &str = "Error from server";
+
+/// The contents of a file that parses.
+#[derive(Debug, Default)]
+pub(crate) struct ParsedFile {
+    pub(crate) documents: Vec<YamlNode>,
+    pub(crate) duplicate_keys: Vec<DuplicateKey>,
+}
+
+/// Why a file does not parse.
+#[derive(Debug)]
+pub(crate) enum ParseFailure {
+    /// The file is a template. `place` is `FILE:LINE:COLUMN` of the first action that is not valid YAML.
+    UnrenderedTemplate { location: String },
+    /// The file is damaged or exceeds a limit.
+    Invalid(Message),
+}
+
+/// Parses all YAML and JSON documents in `text`. `file_name` identifies the file in messages.
+pub(crate) fn parse_manifest_file(file_name: &str, text: &str) -> Result<ParsedFile, ParseFailure> {
+    let pieces = split_yaml_and_json_segments(text);
+    if pieces.len() > MAX_DOCUMENTS {
+        return Err(ParseFailure::Invalid(too_many_documents_error(file_name)));
+    }
+    if unrendered::is_kubectl_table(text) && !looks_like_manifest(text) {
+        let text = "the input is kubectl table output, not YAML or JSON";
+        return Err(ParseFailure::Invalid(
+            Message::error(code::NO_OBJECT, file_name, text).with_help(EXPORT_AS_YAML_HELP_TEXT),
+        ));
+    }
+    // Check for conflict markers and kubectl errors first, because in some positions they are valid YAML.
+    if let Some(error) = pieces.iter().find_map(|piece| find_conflict_or_kubectl_error(file_name, *piece)) {
+        return Err(ParseFailure::Invalid(error));
+    }
+    let mut parsed = ParsedFile::default();
+    for piece in pieces {
+        let more = parse_segment(piece)
+            .map_err(|fault| describe_parse_error(file_name, text, piece.byte_offset + fault.offset(), &fault))?;
+        parsed.documents.extend(more.documents);
+        parsed.duplicate_keys.extend(more.duplicate_keys);
+    }
+    Ok(parsed)
+}
+
+/// The error for input with more than [`MAX_DOCUMENTS`] documents.
+pub(crate) fn too_many_documents_error(place: &str) -> Message {
+    let text = format!("the input exceeds the import limit of {MAX_DOCUMENTS} YAML or JSON documents");
+    Message::error(config_code::TOO_MUCH, place, text).with_help("export fewer namespaces or kinds, or omit this file")
+}
+
+/// Whether the text is what `kubectl get` prints instead of objects: a table or an error.
+pub(crate) fn is_kubectl_table_or_error(text: &str) -> bool {
+    unrendered::is_kubectl_table(text) || text.starts_with(KUBECTL_SERVER_ERROR_PREFIX)
+}
+
+/// Reports the first Git conflict marker or kubectl error in a segment of the file.
+fn find_conflict_or_kubectl_error(file_name: &str, segment: FileSegment<'_>) -> Option<Message> {
+    let is_marker = |line: &str| line.starts_with("<<<<<<<") || line.starts_with(">>>>>>>") || line == "=======";
+    let mut lines = segment.text.lines().zip(segment.first_line..);
+    let (line, number) = lines.find(|(line, _)| is_marker(line) || line.starts_with(KUBECTL_SERVER_ERROR_PREFIX))?;
+    let (text, help) = match is_marker(line) {
+        true => ("the file contains a Git conflict marker", "resolve the merge conflict"),
+        false => (
+            "kubectl reported an error from the API server here, so the export is incomplete",
+            "fix that error and export the objects again",
+        ),
+    };
+    Some(Message::error(config_code::SYNTAX, format!("{file_name}:{number}"), text).with_help(help))
+}
+
+fn parse_segment(segment: FileSegment<'_>) -> Result<ParsedFile, ParseError> {
+    let mut duplicate_keys = Vec::new();
+    if segment.text.starts_with(['{', '['])
+        && let Some(value) = json::parse_json(segment.text, segment.first_line, &mut duplicate_keys)
+    {
+        return Ok(ParsedFile { documents: vec![value?], duplicate_keys });
+    }
+    let parse_yaml = |text: &str| {
+        let mut duplicate_keys = Vec::new();
+        yaml::parse_documents(text, segment.first_line, &mut duplicate_keys)
+            .map(|documents| ParsedFile { documents, duplicate_keys })
+    };
+    parse_yaml(segment.text).or_else(|fault| {
+        // `kubectl get 2>&1` mixes warnings with the objects.
+        let cleaned = matches!(fault, ParseError::Syntax { .. }).then(|| blank_out_log_lines(segment.text)).flatten();
+        cleaned.map_or(Err(fault), |text| parse_yaml(&text))
+    })
+}
+
+/// Converts a parse error at byte `offset` of the file into a message, or recognizes the file as a template.
+fn describe_parse_error(file_name: &str, text: &str, offset: usize, error: &ParseError) -> ParseFailure {
+    let offset = (0..=offset.min(text.len())).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0);
+    let line_start = text[..offset].rfind('\n').map_or(0, |newline| newline + 1);
+    let (line, column) = (text[..offset].matches('\n').count() + 1, text[line_start..offset].chars().count() + 1);
+    let place = format!("{file_name}:{line}:{column}");
+    ParseFailure::Invalid(match error {
+        ParseError::TooManyAliasCopies { .. } => {
+            Message::error(config_code::TOO_MUCH, place, "YAML aliases expand to more data than the import limit")
+                .with_help("replace the aliases with the values that they refer to")
+        }
+        ParseError::TooManyEntries { .. } => {
+            let text = format!("a list or mapping has more than {MAX_WIDTH} entries, which exceeds the import limit");
+            Message::error(config_code::TOO_MUCH, place, text)
+                .with_help("omit this file; it is unlikely to be a Kubernetes manifest")
+        }
+        ParseError::TooManyDocuments { .. } => too_many_documents_error(&place),
+        ParseError::UnrenderedTemplate { .. } | ParseError::Syntax { .. }
+            if unrendered::template_explains_syntax_error(text, line_start) =>
+        {
+            return ParseFailure::UnrenderedTemplate { location: place };
+        }
+        ParseError::UnrenderedTemplate { .. } => Message::error(
+            config_code::SYNTAX,
+            place,
+            "invalid manifest: expected a key, but found a YAML mapping or list",
+        ),
+        ParseError::Syntax { message, .. } => {
+            // Text copied from a web page often contains no-break spaces, which look like indentation.
+            let help = match text[line_start..].lines().next().is_some_and(|line| line.contains('\u{a0}')) {
+                true => "this line contains a no-break space (U+00A0); replace it with a regular space",
+                false => "fix the syntax at or near this line; if the file is truncated, restore it",
+            };
+            Message::error(config_code::SYNTAX, place, format!("invalid YAML: {message}")).with_help(help)
+        }
+    })
+}

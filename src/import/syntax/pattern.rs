@@ -1,0 +1,47 @@
+//! Glob patterns with `*` as the only wildcard.
+
+use std::str::FromStr;
+
+/// A glob pattern in which `*` matches any text, including slashes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Pattern(String);
+
+impl Pattern {
+    pub(crate) fn new(text: &str) -> Pattern {
+        Pattern(text.to_owned())
+    }
+
+    /// Whether the pattern matches all of `text`.
+    pub fn fits(&self, text: &str) -> bool {
+        let mut parts = self.0.split('*');
+        let Some(mut rest) = parts.next().and_then(|first| text.strip_prefix(first)) else { return false };
+        let mut parts: Vec<&str> = parts.collect();
+        let Some(last) = parts.pop() else { return rest.is_empty() };
+        for part in parts {
+            let Some(at) = rest.find(part) else { return false };
+            rest = &rest[at + part.len()..];
+        }
+        rest.ends_with(last)
+    }
+}
+
+impl FromStr for Pattern {
+    type Err = std::convert::Infallible;
+
+    fn from_str(text: &str) -> Result<Pattern, Self::Err> {
+        Ok(Pattern::new(text))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn star_matches_any_text_and_other_characters_match_literally() {
+        let fits = |pattern: &str, text: &str| Pattern(pattern.to_owned()).fits(text);
+        assert!(fits("kube-system", "kube-system") && !fits("kube", "kube-system"));
+        assert!(fits("kube-*", "kube-system") && fits("*/tests/*", "a/tests/b.yaml") && fits("*", ""));
+        assert!(fits("a*b*c", "a--b--c") && !fits("a*b*c", "a--c--b") && !fits("ab*ba", "aba"));
+    }
+}

@@ -1,0 +1,180 @@
+//! The tree of a parsed YAML or JSON document, with line numbers. Scalars stay text, and the caller chooses their type:
+//! in Kubernetes `"3"` is a valid label value but an invalid count, and `yes` can mean true.
+
+/// A location in the input: a file and a line.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Location {
+    /// The index of the file, in the order in which the files were read.
+    pub file: u32,
+    /// The line number, starting at 1.
+    pub line: u32,
+}
+
+/// A YAML or JSON value and the line on which it starts.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct YamlNode {
+    pub(crate) line: u32,
+    pub(crate) value: YamlValue,
+}
+
+/// A YAML or JSON scalar, list or mapping.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum YamlValue {
+    /// A string, number, boolean or null, kept as its source text.
+    Scalar {
+        text: Box<str>,
+        quoted: bool,
+    },
+    List(Vec<YamlNode>),
+    /// A mapping with unique keys.
+    Map(Vec<(Box<str>, YamlNode)>),
+}
+
+impl YamlNode {
+    /// Whether the value is a YAML null: empty, `~` or `null`, without quotes.
+    pub(crate) fn is_null(&self) -> bool {
+        matches!(&self.value, YamlValue::Scalar { text, quoted: false } if matches!(
+            &**text, "" | "~" | "null" | "Null" | "NULL"
+        ))
+    }
+
+    /// Returns the value of `key`, if this node is a mapping that has it.
+    pub(crate) fn child(&self, key: &str) -> Option<&YamlNode> {
+        let YamlValue::Map(entries) = &self.value else { return None };
+        entries.iter().find(|(name, _)| &**name == key).map(|(_, node)| node)
+    }
+
+    /// Returns the text of a scalar that is not null.
+    pub(crate) fn text(&self) -> Option<&str> {
+        let YamlValue::Scalar { text, .. } = &self.value else { return None };
+        (!self.is_null()).then_some(text)
+    }
+}
+
+/// A reference to a parsed value, with the index of the file that contains it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct YamlRef<'a> {
+    pub(crate) file_index: u32,
+    pub(crate) node: &'a YamlNode,
+}
+
+impl<'a> YamlRef<'a> {
+    /// Returns the file and line of the value.
+    pub(crate) fn location(self) -> Location {
+        Location { file: self.file_index, line: self.node.line }
+    }
+
+    /// Looks up one mapping key, which may contain dots. Returns `None` if it is missing or null.
+    pub(crate) fn field(self, key: &str) -> Option<YamlRef<'a>> {
+        let node = self.node.child(key)?;
+        (!node.is_null()).then_some(YamlRef { file_index: self.file_index, node })
+    }
+
+    /// Looks up a dotted path such as `spec.template.spec`.
+    pub(crate) fn get(self, path: &str) -> Option<YamlRef<'a>> {
+        path.split('.').try_fold(self, YamlRef::field)
+    }
+
+    /// Iterates over the items of a list. Empty for any other value.
+    pub(crate) fn list_items(self) -> impl Iterator<Item = YamlRef<'a>> + Clone {
+        let items: &[YamlNode] = if let YamlValue::List(items) = &self.node.value { items } else { &[] };
+        items.iter().map(move |node| YamlRef { file_index: self.file_index, node })
+    }
+
+    /// Iterates over the items of the list at a dotted path. Empty if there is no such list.
+    pub(crate) fn items_at(self, path: &str) -> impl Iterator<Item = YamlRef<'a>> + Clone {
+        self.get(path).into_iter().flat_map(YamlRef::list_items)
+    }
+
+    /// Iterates over the keys and values of a mapping. Empty for any other value.
+    pub(crate) fn map_entries(self) -> impl Iterator<Item = (&'a str, YamlRef<'a>)> + Clone {
+        let entries: &[(Box<str>, YamlNode)] =
+            if let YamlValue::Map(entries) = &self.node.value { entries } else { &[] };
+        entries.iter().map(move |(key, node)| (&**key, YamlRef { file_index: self.file_index, node }))
+    }
+
+    /// Returns the text of a scalar that is not null, whether or not it is quoted.
+    pub(crate) fn text(self) -> Option<&'a str> {
+        self.node.text()
+    }
+
+    /// Returns the text of the scalar at a dotted path.
+    pub(crate) fn text_at(self, path: &str) -> Option<&'a str> {
+        self.get(path)?.text()
+    }
+
+    /// Parses an integer in any YAML 1.1 notation, as kubectl does. Unlike kubectl, it also accepts a quoted one.
+    pub(crate) fn as_int(self) -> Option<i64> {
+        parse_yaml_int(self.text()?.trim())
+    }
+
+    /// Returns the integer at a dotted path, unless it is negative.
+    pub(crate) fn u64_at(self, path: &str) -> Option<u64> {
+        self.get(path)?.as_int().and_then(|number| u64::try_from(number).ok())
+    }
+
+    /// Parses a boolean in any YAML 1.1 spelling, such as `yes` or `off`, as kubectl does.
+    pub(crate) fn as_bool(self) -> Option<bool> {
+        match self.text()?.to_ascii_lowercase().as_str() {
+            "true" | "yes" | "on" | "y" => Some(true),
+            "false" | "no" | "off" | "n" => Some(false),
+            _ => None,
+        }
+    }
+
+    /// Whether the boolean at a dotted path is present and true.
+    pub(crate) fn is_true_at(self, path: &str) -> bool {
+        self.get(path).and_then(YamlRef::as_bool) == Some(true)
+    }
+
+    /// Whether the value is a quoted scalar, which the API server rejects in a numeric field.
+    pub(crate) fn is_quoted(self) -> bool {
+        matches!(self.node.value, YamlValue::Scalar { quoted: true, .. })
+    }
+}
+
+/// Parses a YAML 1.1 integer. Source: the types that `sigs.k8s.io/yaml` resolves plain scalars to.
+fn parse_yaml_int(text: &str) -> Option<i64> {
+    let plain = text.replace('_', "");
+    let (negative, digits) = match plain.strip_prefix('-') {
+        Some(rest) => (true, rest),
+        None => (false, plain.strip_prefix('+').unwrap_or(&plain)),
+    };
+    let radix =
+        |prefix: &str, radix| digits.strip_prefix(prefix).and_then(|rest| i64::from_str_radix(rest, radix).ok());
+    let octal =
+        || digits.strip_prefix('0').filter(|rest| !rest.is_empty()).and_then(|rest| i64::from_str_radix(rest, 8).ok());
+    let exponent = || digits.parse::<f64>().ok().filter(|number| number.fract() == 0.0 && number.abs() < 1e15);
+    let number = radix("0x", 16)
+        .or_else(|| radix("0o", 8))
+        .or_else(|| radix("0b", 2))
+        .or_else(octal)
+        .or_else(|| digits.parse().ok())
+        .or_else(|| exponent().map(|number| number as i64))?;
+    Some(if negative { -number } else { number })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn integers_are_parsed_in_every_notation_that_kubectl_accepts() {
+        for (text, number) in [
+            ("3", 3),
+            ("010", 8),
+            ("0x50", 80),
+            ("1_0", 10),
+            ("6e1", 60),
+            ("-1", -1),
+            ("0", 0),
+            ("0o17", 15),
+            ("5.0", 5),
+        ] {
+            assert_eq!(parse_yaml_int(text), Some(number), "{text}");
+        }
+        for text in ["", "three", "1.5", "${REPLICAS}", "25%"] {
+            assert_eq!(parse_yaml_int(text), None, "{text}");
+        }
+    }
+}

@@ -1,0 +1,149 @@
+//! Input that a tool must render before it becomes manifests. Each warning names the command that does so.
+
+use super::tree::YamlNode;
+use crate::config::escape::shell_quote;
+use crate::import::message::{Message, code};
+use crate::import::objects::kinds::is_chart_or_template_installer;
+
+fn not_rendered_warning(place: &str, text: &str, help: impl Into<String>) -> Message {
+    Message::warning(code::NOT_RENDERED, place, text).with_help(help)
+}
+
+/// The warning for a file with Go template actions.
+pub(crate) fn go_template_warning(place: &str) -> Message {
+    let help = "pass the chart's directory with --render, or run `helm template CHART | rollproof import -`";
+    not_rendered_warning(place, "the file is an unrendered template (it contains `{{ }}`)", help)
+}
+
+/// Whether a file name is that of a Jsonnet program or of a manifest's template, such as `pdb.yaml.j2`.
+pub(crate) fn has_template_file_extension(name: &str) -> bool {
+    const TEMPLATE_EXTENSIONS: [&str; 8] = ["envsubst", "erb", "gotmpl", "j2", "jinja", "template", "tmpl", "tpl"];
+    name.rsplit_once('.').is_some_and(|(stem, ending)| {
+        ending == "jsonnet"
+            || TEMPLATE_EXTENSIONS.contains(&ending) && [".yaml", ".yml", ".json"].iter().any(|it| stem.ends_with(it))
+    })
+}
+
+/// The warning for a file whose extension marks it as a template.
+pub(crate) fn template_file_warning(place: &str) -> Message {
+    let help = "pass the rendered manifests instead of this file, or read the live cluster with --context";
+    not_rendered_warning(place, "the file is an unrendered template of Kubernetes objects", help)
+}
+
+/// The warning for a replica count that is a shell-style variable.
+pub(crate) fn unsubstituted_variable_warning(place: &str) -> Message {
+    let help = "substitute the variables first, for example with `envsubst`";
+    not_rendered_warning(place, "`replicas` is an unsubstituted variable, so the replica count is unknown", help)
+}
+
+/// The warning for the directory of a Helm chart.
+pub(crate) fn unrendered_helm_chart_warning(folder: &str) -> Message {
+    let help = format!(
+        "pass this directory with --render, or run `helm template {} | rollproof import -`",
+        shell_quote(folder)
+    );
+    not_rendered_warning(folder, "the directory is an unrendered Helm chart", help)
+}
+
+/// The warning for a kustomization in `folder` that does more than list files.
+pub(crate) fn kustomization_warning(place: &str, folder: &str) -> Message {
+    let help = format!(
+        "pass its directory with --render, or run `kubectl kustomize {} | rollproof import -`",
+        shell_quote(folder)
+    );
+    not_rendered_warning(place, "rollproof does not apply the patches, bases or generators of this kustomization", help)
+}
+
+/// The warning for a partial object that no kustomization in the input lists as a patch.
+pub(crate) fn stray_kustomize_patch_warning(place: &str) -> Message {
+    let help = "build the kustomization that uses it first: `kubectl kustomize DIRECTORY | rollproof import -`";
+    not_rendered_warning(
+        place,
+        "this partial object looks like a kustomize patch, which rollproof does not apply",
+        help,
+    )
+}
+
+/// The warning for a Docker Compose file, if `document` is one.
+pub(crate) fn compose_file_warning(document: &YamlNode, place: &str) -> Option<Message> {
+    document.child("services")?;
+    let help = "convert the file to Kubernetes manifests first: `kompose convert`";
+    Some(not_rendered_warning(place, "this is a Docker Compose file, not a Kubernetes manifest", help))
+}
+
+/// The warning for a GitOps resource that deploys objects from another source, if `document` is one.
+pub(crate) fn gitops_resource_warning(document: &YamlNode, place: &str) -> Option<Message> {
+    let text = |key: &str| document.child(key).and_then(YamlNode::text);
+    let (resource, help) = match (text("apiVersion")?.rsplit_once('/')?.0, text("kind")?) {
+        ("helm.toolkit.fluxcd.io", "HelmRelease") => {
+            ("Flux HelmRelease", "render the chart with `helm template`, or read the live cluster with --context")
+        }
+        ("kustomize.toolkit.fluxcd.io", "Kustomization") => (
+            "Flux Kustomization",
+            "run `kubectl kustomize` on the directory that it references, or read the live cluster with --context",
+        ),
+        ("argoproj.io", "Application" | "ApplicationSet") => (
+            "Argo CD Application",
+            "render the objects with `argocd app manifests NAME`, or read the live cluster with --context",
+        ),
+        // A resource with a `uid` was exported from a cluster that has already deployed its objects, or never will.
+        (group, kind)
+            if is_chart_or_template_installer(group, kind) && document.child("metadata")?.child("uid").is_none() =>
+        {
+            (kind, "add the rendered objects in its place, or read the live cluster with --context")
+        }
+        _ => return None,
+    };
+    Some(not_rendered_warning(place, &format!("rollproof cannot read the objects that this {resource} deploys"), help))
+}
+
+/// Whether a template action explains a syntax error in the line that starts at byte `line_start`.
+///
+/// Braces elsewhere prove nothing: rendered manifests contain braces in alert rules and other embedded files.
+pub(crate) fn template_explains_syntax_error(text: &str, line_start: usize) -> bool {
+    let line = text[line_start..].lines().next().unwrap_or_default();
+    // If a `{{ }}` template action is on a line of its own, the YAML parser fails only at the next key.
+    let previous = text[..line_start].lines().rev().find(|line| !line.trim().is_empty()).unwrap_or_default();
+    let is_indented_by_tab = line.trim_start_matches(' ').starts_with('\t');
+    let is_near = line.contains("{{") || previous.trim_start().starts_with("{{");
+    is_near && !is_indented_by_tab || has_top_level_template_action(text)
+}
+
+/// Whether a line starts with a Go or Jinja template action, which is never valid in a manifest.
+pub(crate) fn has_top_level_template_action(text: &str) -> bool {
+    text.lines().any(|line| line.starts_with("{{") || line.starts_with("{%"))
+}
+
+/// Whether the text is the default table output of `kubectl get`.
+pub(crate) fn is_kubectl_table(text: &str) -> bool {
+    let first = text.lines().find(|line| !line.trim().is_empty()).unwrap_or_default();
+    let mut columns = first.split_whitespace();
+    matches!(columns.next(), Some("NAME" | "NAMESPACE")) && columns.all(|column| !column.contains(char::is_lowercase))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn file_is_a_template_only_if_braces_explain_the_syntax_error() {
+        assert!(template_explains_syntax_error("replicas: {{ .Values.replicas }}\n", 0));
+        assert!(template_explains_syntax_error("a: [\n{{- if .Values.enabled }}\n", 0));
+        assert!(!template_explains_syntax_error("a: [\nb: |\n  Pod {{ $labels.pod }} is down\n", 0));
+    }
+
+    #[test]
+    fn suggested_commands_quote_the_directory() {
+        let help = |message: Message| message.help.unwrap_or_default();
+        assert!(
+            help(unrendered_helm_chart_warning("my chart; touch x")).contains("helm template 'my chart; touch x' |")
+        );
+        assert!(help(kustomization_warning("k:1", "it's\n")).contains("kubectl kustomize 'it'\\''s\\n' |"));
+    }
+
+    #[test]
+    fn kubectl_table_output_is_recognized() {
+        assert!(is_kubectl_table("NAMESPACE  NAME  READY  UP-TO-DATE\ndefault  web  3/3  3\n"));
+        assert!(!is_kubectl_table("NAME: web\n") && !is_kubectl_table("name ready\n"));
+    }
+}

@@ -1,0 +1,496 @@
+//! Parses YAML into trees, with aliases and merge keys expanded. Fields that the import never reads are dropped during
+//! parsing, because they make up most of a large cluster's dump.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+
+use granit_parser::{ErrorKind, Event, Options, Parser, ScalarStyle, ScanError, StructureStyle, options};
+
+use super::tree::{YamlNode, YamlValue};
+
+/// The maximum nesting depth of a document: three times that of the deepest real file.
+pub const MAX_DEPTH: usize = 100;
+/// The maximum number of values that the YAML aliases of one file may copy. A real file copies a few hundred.
+pub const MAX_COPIED: usize = 1_000_000;
+/// Bytes of memory that aliases may copy for each byte of text (estimate). A ratio also bounds the total over many
+/// small files.
+const ALIAS_COPY_BYTES_PER_INPUT_BYTE: usize = 200;
+/// Bytes that aliases may copy however short the text is (estimate).
+const MIN_ALIAS_COPY_BUDGET_BYTES: usize = 256 << 10;
+/// Bytes that aliases may copy however long the text is (estimate).
+const MAX_ALIAS_COPY_BYTES: usize = 128 << 20;
+/// Bytes that may be parsed again to skip comments that have no space before them: a few seconds of work (estimate).
+const MAX_REPARSED_BYTES: usize = 128 << 20;
+
+/// The maximum number of entries in one list or mapping, not counting objects in a list. Real manifests have a few
+/// hundred.
+pub const MAX_WIDTH: usize = 100_000;
+
+/// The maximum number of documents in the input. A cluster of 5,000 nodes can have 150,000 pods.
+pub const MAX_DOCUMENTS: usize = 500_000;
+
+/// Keys whose large values do not affect an upgrade and are dropped: field ownership, binary and secret data, CRD
+/// schemas, and a Node's images and attached volumes.
+const SKIPPED_MANIFEST_KEYS: [&str; 6] =
+    ["managedFields", "binaryData", "stringData", "openAPIV3Schema", "images", "volumesAttached"];
+
+/// The longest scalar that is kept, in bytes. It fits a preStop script, but not an embedded dashboard.
+const MAX_SCALAR_BYTES: usize = 4096;
+
+/// Why a YAML or JSON document could not be parsed. `at` is a byte offset.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum ParseError {
+    /// The text is not valid YAML.
+    Syntax { message: String, offset: usize },
+    /// A mapping or list is used as a key, which is how the parser sees an unrendered `{{ }}` template action.
+    UnrenderedTemplate { offset: usize },
+    /// YAML aliases exceed the [`AliasCopyBudget`].
+    TooManyAliasCopies { offset: usize },
+    /// A list or mapping has more than [`MAX_WIDTH`] entries.
+    TooManyEntries { offset: usize },
+    /// The text has more than [`MAX_DOCUMENTS`] documents.
+    TooManyDocuments { offset: usize },
+}
+
+impl ParseError {
+    /// The byte offset of the error in the parsed text.
+    pub(crate) const fn offset(&self) -> usize {
+        let (ParseError::Syntax { offset: at, .. }
+        | ParseError::UnrenderedTemplate { offset: at }
+        | ParseError::TooManyAliasCopies { offset: at }
+        | ParseError::TooManyEntries { offset: at }
+        | ParseError::TooManyDocuments { offset: at }) = self;
+        *at
+    }
+}
+
+/// A key that occurs twice in one mapping. The last value is used, as kubectl does.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct DuplicateKey {
+    /// The duplicate key, or `None` if it may be a secret: in `{password:hunter2}`, the missing space makes the value
+    /// part of the key.
+    pub(crate) key: Option<String>,
+    /// The line of the second occurrence.
+    pub(crate) line: u32,
+}
+
+/// Parses the documents of a text whose first line has the number `first_line`.
+pub(crate) fn parse_documents(
+    text: &str,
+    first_line: u32,
+    duplicate_keys: &mut Vec<DuplicateKey>,
+) -> Result<Vec<YamlNode>, ParseError> {
+    let (mut text, known) = (Cow::Borrowed(text), duplicate_keys.len());
+    let mut retries = MAX_REPARSED_BYTES / text.len().max(1);
+    // Kubernetes accepts a comment directly after a quote or bracket, which YAML 1.2 forbids. Only the parser can tell
+    // such a comment from a `#` inside a string, so each one costs a retry.
+    loop {
+        let error = match parse_without_retry(&text, first_line, duplicate_keys)? {
+            Ok(documents) => return Ok(documents),
+            Err(error) => error,
+        };
+        let at = error.marker().byte_offset().unwrap_or_default();
+        let is_comment = text.get(at..).is_some_and(|rest| rest.starts_with('#'));
+        if !(matches!(error.kind(), ErrorKind::CommentNotSeparated) && is_comment && retries > 0) {
+            return Err(ParseError::Syntax { message: error.info(), offset: at });
+        }
+        // Overwrite the YAML comment with spaces rather than removing it, so that all byte offsets stay valid.
+        let length = text[at..].find(['\n', '\r']).unwrap_or(text.len() - at);
+        text.to_mut().replace_range(at..at + length, &" ".repeat(length));
+        duplicate_keys.truncate(known);
+        retries -= 1;
+    }
+}
+
+/// Runs the YAML parser once, without retrying. The outer error is from the tree builder, and the inner error from the
+/// parser.
+fn parse_without_retry(
+    text: &str,
+    first_line: u32,
+    duplicate_keys: &mut Vec<DuplicateKey>,
+) -> Result<Result<Vec<YamlNode>, ScanError>, ParseError> {
+    let mut builder = TreeBuilder::new(first_line, duplicate_keys);
+    builder.alias_budget.remaining_bytes = text
+        .len()
+        .saturating_mul(ALIAS_COPY_BYTES_PER_INPUT_BYTE)
+        .clamp(MIN_ALIAS_COPY_BUDGET_BYTES, MAX_ALIAS_COPY_BYTES);
+    for event in Parser::new_from_str_with_options(text, parser_options()) {
+        let (event, span) = match event {
+            Ok(event) => event,
+            Err(error) => return Ok(Err(error)),
+        };
+        let at = span.start.byte_offset().unwrap_or_default();
+        // The parser tolerates a tab before the first key of a block mapping and counts only the spaces before the tab,
+        // which can move the key to another level. Kubernetes rejects it.
+        if matches!(event, Event::MappingStart { style: StructureStyle::Block, .. }) && follows_tab_indent(text, at) {
+            return Err(ParseError::Syntax { message: "a tab is used for indentation".to_owned(), offset: at });
+        }
+        builder.handle_event(&event, u32::try_from(span.start.line()).unwrap_or(u32::MAX), at)?;
+        if builder.documents.len() > MAX_DOCUMENTS {
+            return Err(ParseError::TooManyDocuments { offset: at });
+        }
+    }
+    Ok(Ok(builder.documents))
+}
+
+fn follows_tab_indent(text: &str, byte_offset: usize) -> bool {
+    let before = text.get(..byte_offset).unwrap_or_default();
+    let rest = before.trim_end_matches([' ', '\t']);
+    (rest.is_empty() || rest.ends_with('\n')) && before[rest.len()..].contains('\t')
+}
+
+fn parser_options() -> Options {
+    options! { emit_comments: false, flow_nesting_limit: MAX_DEPTH, block_nesting_limit: MAX_DEPTH }
+}
+
+/// Builds document trees from a stream of parser events.
+pub(crate) struct TreeBuilder<'t> {
+    first_line: u32,
+    duplicate_keys: &'t mut Vec<DuplicateKey>,
+    open_collections: Vec<OpenYamlCollection>,
+    documents: Vec<YamlNode>,
+    anchors: BTreeMap<usize, YamlNode>,
+    alias_budget: AliasCopyBudget,
+    /// The nesting depth inside a collection that is being skipped, or 0 outside one.
+    skipped_depth: usize,
+}
+
+/// A list or mapping whose end has not been parsed yet.
+struct OpenYamlCollection {
+    line: u32,
+    anchor_id: usize,
+    /// The key state of a mapping. `None` for a list.
+    key: Option<MappingKeyState>,
+    items: Vec<YamlNode>,
+    entries: Vec<(Box<str>, YamlNode)>,
+}
+
+/// Whether an open mapping expects a key next, or the value for a given key.
+enum MappingKeyState {
+    ExpectingKey,
+    ExpectingValue(Box<str>),
+}
+
+impl<'t> TreeBuilder<'t> {
+    pub(crate) fn new(first_line: u32, duplicate_keys: &'t mut Vec<DuplicateKey>) -> TreeBuilder<'t> {
+        let (open, done, anchors) = (Vec::new(), Vec::new(), BTreeMap::new());
+        TreeBuilder {
+            first_line,
+            duplicate_keys,
+            open_collections: open,
+            documents: done,
+            anchors,
+            alias_budget: AliasCopyBudget { remaining_values: MAX_COPIED, remaining_bytes: 0 },
+            skipped_depth: 0,
+        }
+    }
+
+    fn handle_event(&mut self, event: &Event<'_>, line: u32, offset: usize) -> Result<(), ParseError> {
+        let line = line.saturating_add(self.first_line - 1);
+        match event {
+            Event::Scalar { value, style, anchor_id, .. } => {
+                let quoted = !matches!(style, ScalarStyle::Plain { .. });
+                let text = if is_implicit_scalar(*style) { "" } else { value };
+                self.add_scalar(text, quoted, line, *anchor_id, offset)
+            }
+            Event::SequenceStart { anchor_id, .. } => self.begin_collection(false, line, *anchor_id, offset),
+            Event::MappingStart { anchor_id, .. } => self.begin_collection(true, line, *anchor_id, offset),
+            Event::SequenceEnd { .. } | Event::MappingEnd { .. } => self.end_collection(offset),
+            Event::Alias { anchor_id, .. } if self.skipped_depth == 0 => {
+                // An anchor inside a skipped collection was not recorded, so its alias becomes an empty mapping.
+                let value = match self.anchors.get(anchor_id) {
+                    Some(node) => {
+                        self.alias_budget
+                            .copy_node_within_budget(node)
+                            .ok_or(ParseError::TooManyAliasCopies { offset })?
+                            .value
+                    }
+                    None => YamlValue::Map(Vec::new()),
+                };
+                match value {
+                    // Call `add_scalar`, because an alias can also be a mapping key.
+                    YamlValue::Scalar { text, quoted } => return self.add_scalar(&text, quoted, line, 0, offset),
+                    YamlValue::List(_) | YamlValue::Map(_) => self.append_value(YamlNode { line, value }),
+                }
+                Ok(())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    pub(crate) fn into_documents(self) -> Vec<YamlNode> {
+        self.documents
+    }
+
+    /// Returns the number of open lists and mappings.
+    pub(crate) fn depth(&self) -> usize {
+        self.open_collections.len() + self.skipped_depth
+    }
+
+    /// Whether the parser is inside a collection that is being dropped.
+    pub(crate) fn is_in_dropped_collection(&self) -> bool {
+        self.skipped_depth > 0
+    }
+
+    /// Adds a scalar, as a mapping key or as a value.
+    pub(crate) fn add_scalar(
+        &mut self,
+        text: &str,
+        quoted: bool,
+        line: u32,
+        anchor_id: usize,
+        offset: usize,
+    ) -> Result<(), ParseError> {
+        if self.skipped_depth > 0 {
+            return Ok(());
+        }
+        if self.open_collections.last().is_some_and(|open| open.items.len().max(open.entries.len()) >= MAX_WIDTH) {
+            return Err(ParseError::TooManyEntries { offset });
+        }
+        if let Some(OpenYamlCollection { key: Some(key @ MappingKeyState::ExpectingKey), .. }) =
+            self.open_collections.last_mut()
+        {
+            *key = MappingKeyState::ExpectingValue(text.into());
+            if anchor_id > 0 {
+                self.store_anchor(
+                    anchor_id,
+                    &YamlNode { line, value: YamlValue::Scalar { text: text.into(), quoted } },
+                    offset,
+                )?;
+            }
+            return Ok(());
+        }
+        let kept = if text.len() > MAX_SCALAR_BYTES { "" } else { text };
+        let node = YamlNode {
+            line,
+            value: YamlValue::Scalar { text: kept.into(), quoted: quoted || kept.len() < text.len() },
+        };
+        self.store_anchor(anchor_id, &node, offset)?;
+        self.append_value(node);
+        Ok(())
+    }
+
+    /// Opens a list or a mapping.
+    pub(crate) fn begin_collection(
+        &mut self,
+        is_map: bool,
+        line: u32,
+        anchor_id: usize,
+        offset: usize,
+    ) -> Result<(), ParseError> {
+        if self.skipped_depth > 0 {
+            self.skipped_depth += 1;
+            return Ok(());
+        }
+        match self.open_collections.last().and_then(|open| open.key.as_ref()) {
+            // Manifests never use a collection as a key, but `{{ .Values.x }}` parses as one.
+            Some(MappingKeyState::ExpectingKey) => return Err(ParseError::UnrenderedTemplate { offset }),
+            Some(MappingKeyState::ExpectingValue(name)) if SKIPPED_MANIFEST_KEYS.contains(&&**name) => {
+                self.skipped_depth = 1;
+                return Ok(());
+            }
+            Some(MappingKeyState::ExpectingValue(_)) | None => {}
+        }
+        let key = is_map.then_some(MappingKeyState::ExpectingKey);
+        self.open_collections.push(OpenYamlCollection { line, anchor_id, key, items: Vec::new(), entries: Vec::new() });
+        Ok(())
+    }
+
+    /// Closes the innermost open list or mapping.
+    pub(crate) fn end_collection(&mut self, offset: usize) -> Result<(), ParseError> {
+        if self.skipped_depth > 0 {
+            self.skipped_depth -= 1;
+            if self.skipped_depth == 0 {
+                let line = self.open_collections.last().map_or(0, |open| open.line);
+                self.append_value(YamlNode { line, value: YamlValue::Map(Vec::new()) });
+            }
+            return Ok(());
+        }
+        let Some(open) = self.open_collections.pop() else { return Ok(()) };
+        let value = match open.key {
+            None => YamlValue::List(open.items),
+            Some(_) => YamlValue::Map(self.expand_merge_keys_and_dedup(open.entries)),
+        };
+        let node = YamlNode { line: open.line, value };
+        self.store_anchor(open.anchor_id, &node, offset)?;
+        self.append_value(node);
+        Ok(())
+    }
+
+    /// Appends a value to the innermost open collection, or to the completed documents if none is open.
+    fn append_value(&mut self, node: YamlNode) {
+        match self.open_collections.last_mut() {
+            None => self.documents.push(node),
+            Some(OpenYamlCollection { key: None, items, .. }) => items.push(node),
+            Some(OpenYamlCollection { key: Some(key), entries, .. }) => {
+                if let MappingKeyState::ExpectingValue(name) = std::mem::replace(key, MappingKeyState::ExpectingKey) {
+                    entries.push((name, node));
+                }
+            }
+        }
+    }
+
+    /// Stores a copy of the value for later aliases, if it has an anchor.
+    fn store_anchor(&mut self, anchor_id: usize, node: &YamlNode, offset: usize) -> Result<(), ParseError> {
+        if anchor_id > 0 {
+            let copied =
+                self.alias_budget.copy_node_within_budget(node).ok_or(ParseError::TooManyAliasCopies { offset })?;
+            self.anchors.insert(anchor_id, copied);
+        }
+        Ok(())
+    }
+
+    /// Expands merge keys (`<<`) and removes duplicate keys. The last value of a duplicate key is used.
+    fn expand_merge_keys_and_dedup(&mut self, entries: Vec<(Box<str>, YamlNode)>) -> Vec<(Box<str>, YamlNode)> {
+        let mut kept: Vec<(Box<str>, YamlNode)> = Vec::with_capacity(entries.len());
+        let mut places: BTreeMap<Box<str>, usize> = BTreeMap::new();
+        let mut merged: Vec<(Box<str>, YamlNode)> = Vec::new();
+        // Search a small mapping linearly, and index a large one.
+        let indexed = entries.len() > 16;
+        for (key, node) in entries {
+            if &*key == "<<" {
+                match node.value {
+                    YamlValue::Map(more) => merged.extend(more),
+                    YamlValue::List(all) => merged.extend(all.into_iter().flat_map(|one| match one.value {
+                        YamlValue::Map(more) => more,
+                        YamlValue::List(_) | YamlValue::Scalar { .. } => Vec::new(),
+                    })),
+                    YamlValue::Scalar { .. } => {}
+                }
+                continue;
+            }
+            let first = match indexed {
+                true => places.get(&key).copied(),
+                false => kept.iter().position(|(name, _)| *name == key),
+            };
+            match first {
+                Some(first) => {
+                    let is_field = !node.is_null() && !key.contains([':', '=']);
+                    self.duplicate_keys.push(DuplicateKey { key: is_field.then(|| key.to_string()), line: node.line });
+                    kept[first].1 = node;
+                }
+                None => {
+                    if indexed {
+                        places.insert(key.clone(), kept.len());
+                    }
+                    kept.push((key, node));
+                }
+            }
+        }
+        if !merged.is_empty() {
+            let mut present: BTreeSet<Box<str>> = kept.iter().map(|(key, _)| key.clone()).collect();
+            kept.extend(merged.into_iter().filter(|(key, _)| present.insert(key.clone())));
+        }
+        kept
+    }
+}
+
+fn is_implicit_scalar(style: ScalarStyle) -> bool {
+    matches!(style, ScalarStyle::Plain { implicit: true, .. })
+}
+
+/// How many values and bytes YAML anchors and aliases may still copy.
+struct AliasCopyBudget {
+    remaining_values: usize,
+    remaining_bytes: usize,
+}
+
+impl AliasCopyBudget {
+    /// Copies a tree, or returns `None` if it exceeds the remaining budget.
+    fn copy_node_within_budget(&mut self, node: &YamlNode) -> Option<YamlNode> {
+        self.remaining_values = self.remaining_values.checked_sub(1)?;
+        self.remaining_bytes = self.remaining_bytes.checked_sub(size_of::<YamlNode>())?;
+        let value = match &node.value {
+            YamlValue::Scalar { text, quoted } => {
+                YamlValue::Scalar { text: self.copy_text_within_budget(text)?, quoted: *quoted }
+            }
+            YamlValue::List(items) => {
+                YamlValue::List(items.iter().map(|item| self.copy_node_within_budget(item)).collect::<Option<_>>()?)
+            }
+            YamlValue::Map(entries) => {
+                let entry = |(key, node): &(Box<str>, YamlNode)| {
+                    Some((self.copy_text_within_budget(key)?, self.copy_node_within_budget(node)?))
+                };
+                YamlValue::Map(entries.iter().map(entry).collect::<Option<_>>()?)
+            }
+        };
+        Some(YamlNode { line: node.line, value })
+    }
+
+    fn copy_text_within_budget(&mut self, text: &str) -> Option<Box<str>> {
+        self.remaining_bytes = self.remaining_bytes.checked_sub(text.len())?;
+        Some(text.into())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse_text(text: &str) -> Result<Vec<YamlNode>, ParseError> {
+        parse_documents(text, 1, &mut Vec::new())
+    }
+
+    fn text_at_path<'a>(node: &'a YamlNode, path: &str) -> Option<&'a str> {
+        path.split('.').try_fold(node, YamlNode::child)?.text()
+    }
+
+    #[test]
+    fn aliases_are_expanded_and_explicit_keys_override_merge_keys() {
+        let all = parse_text("p: &p {period: 5, path: /}\nq: {<<: *p, period: 6}\nr: *p\n").expect("it is YAML");
+        assert_eq!(
+            ["q.period", "q.path", "r.period"].map(|path| text_at_path(&all[0], path)),
+            [Some("6"), Some("/"), Some("5")]
+        );
+    }
+
+    #[test]
+    fn duplicate_key_uses_the_last_value_and_reports_its_line() {
+        let mut duplicate_keys = Vec::new();
+        let all = parse_documents("a: 1\nb: 2\na: 3\n", 10, &mut duplicate_keys).expect("it is YAML");
+        assert_eq!(text_at_path(&all[0], "a"), Some("3"));
+        assert_eq!(duplicate_keys, [DuplicateKey { key: Some("a".to_owned()), line: 12 }]);
+    }
+
+    #[test]
+    fn exponential_alias_expansion_is_rejected() {
+        let mut bomb = "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n".to_owned();
+        for level in 1..12 {
+            let below = format!("*a{}", level - 1);
+            bomb.push_str(&format!("a{level}: &a{level} [{}]\n", vec![below; 10].join(", ")));
+        }
+        assert!(matches!(parse_text(&bomb), Err(ParseError::TooManyAliasCopies { .. })));
+        let within = bomb.replace('\n', "\n  ");
+        assert!(matches!(parse_text(&format!("spec:\n  {within}")), Err(ParseError::TooManyAliasCopies { .. })));
+    }
+
+    #[test]
+    fn oversized_lists_mappings_and_document_streams_are_rejected() {
+        assert!(matches!(
+            parse_text(&format!("a: [{}]", "1, ".repeat(MAX_WIDTH + 1))),
+            Err(ParseError::TooManyEntries { .. })
+        ));
+        let keys: String = (0..=MAX_WIDTH).map(|key| format!("k{key}: 1\n")).collect();
+        assert!(matches!(parse_text(&keys), Err(ParseError::TooManyEntries { .. })));
+        assert!(matches!(parse_text(&"--- a\n".repeat(MAX_DOCUMENTS + 1)), Err(ParseError::TooManyDocuments { .. })));
+    }
+
+    #[test]
+    fn templates_are_distinguished_from_syntax_errors_and_depth_is_limited() {
+        assert!(matches!(parse_text("replicas: {{ .Values.replicas }}\n"), Err(ParseError::UnrenderedTemplate { .. })));
+        assert!(matches!(parse_text("a:\n\t- b\n"), Err(ParseError::Syntax { .. })));
+        assert!(matches!(parse_text(&"[".repeat(100_000)), Err(ParseError::Syntax { .. })));
+    }
+
+    #[test]
+    fn managed_fields_are_dropped_and_later_keys_are_kept() {
+        let all = parse_text("metadata:\n  managedFields: [{a: {b: 1}}]\n  labels: {images: x}\n").expect("it is YAML");
+        assert_eq!(text_at_path(&all[0], "metadata.labels.images"), Some("x"));
+        assert!(
+            all[0]
+                .child("metadata")
+                .and_then(|data| data.child("managedFields"))
+                .is_some_and(|node| node.child("a").is_none())
+        );
+    }
+}
