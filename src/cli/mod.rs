@@ -5,6 +5,7 @@
 mod aliases;
 mod args;
 mod commands;
+mod environment;
 mod exit;
 mod input;
 mod interrupt;
@@ -16,17 +17,18 @@ mod values;
 use std::io::Write;
 use std::process::ExitCode;
 
-use args::{Args, Command, OutputFormat, ParsedArgs, UsageError};
+use args::{Args, Command, OutputFormat};
 use commands::{
     advise, catalogue, check, compare, explain, fidelity, import, init, lab, manual, merge, prove, rare, run, shell,
     verify,
 };
+use environment::{ParsedArgs, UsageError};
 use exit::{Exit, Failure};
 use output::terminal::Terminal;
 
 /// Parses the arguments, runs the command and returns its exit code.
 pub fn main() -> ExitCode {
-    let ParsedArgs { args, scenario_variables } = match args::parse() {
+    let ParsedArgs { args, scenario_variables } = match environment::parse() {
         Ok(parsed) => parsed,
         Err(error) => return print_usage(&error).into(),
     };

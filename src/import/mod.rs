@@ -58,6 +58,7 @@ pub use syntax::sniff::{is_manifests, names_a_kind};
 pub use syntax::yaml::{MAX_COPIED, MAX_DEPTH, MAX_DOCUMENTS, MAX_WIDTH};
 pub use workload::Workload;
 
+use sources::read::filtered_sorted_objects;
 use syntax::tree::YamlRef;
 
 use crate::base::DynSort;
@@ -98,7 +99,7 @@ fn import_with_inspector(
     let mut plan = plan.map_err(|message| Unusable { messages: vec![message] })?;
     plan.server_version = files.live_cluster.as_ref().map(|live| live.server_version);
     plan.facts = Some(&files.facts);
-    let mut objects = objects::filtered_sorted_objects(files, &options.wanted);
+    let mut objects = filtered_sorted_objects(files, &options.wanted);
     let mut messages = files.messages.clone();
     messages.extend(checks::damaged_objects::remove_incomplete_objects(&mut objects, files));
     messages.extend(checks::duplicates::merge_duplicate_objects(&mut objects, files));

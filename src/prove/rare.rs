@@ -8,9 +8,9 @@ use std::sync::atomic::Ordering;
 
 use serde::Serialize;
 
+use super::assess::cost::to_nanos;
 use super::assess::weighing::poisson_pmf;
-use super::comparison::drawn::to_nanos;
-use super::explore::search::count_phrase;
+use super::report::count_phrase;
 use super::stored::batch::{BatchRunner, Failed, Work, catch_run_failure};
 use super::{probability, progress};
 use crate::base::{Name, Span, Time};

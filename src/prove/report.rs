@@ -301,3 +301,11 @@ impl Stage {
         }
     }
 }
+
+pub(in crate::prove) fn count_phrase(n: u32, thing: &str) -> String {
+    match n {
+        0 => format!("no {thing}"),
+        1 => format!("1 {thing}"),
+        n => format!("{n} {thing}s"),
+    }
+}

@@ -18,6 +18,8 @@ pub mod formats;
 mod history;
 pub mod json;
 #[cfg(feature = "cli")]
+mod layout;
+#[cfg(feature = "cli")]
 pub mod replay;
 pub mod safe;
 #[cfg(feature = "cli")]
@@ -33,10 +35,11 @@ pub use charts::{compare_plot, fidelity_plot, heat_map, pairs_plot, quiet_plot, 
 pub use comparison::compare_formats;
 #[cfg(feature = "cli")]
 pub use export::{class_csv, fixed_scenario, kustomize, lab_json};
+pub use layout::look;
 #[cfg(feature = "cli")]
 pub(crate) use terminal::lab_readme;
 #[cfg(feature = "cli")]
 pub use terminal::{
-    advise_text, class_text, compare_text, explain_text, fidelity_text, findings_text, lab_text, look, patch_text,
+    advise_text, class_text, compare_text, explain_text, fidelity_text, findings_text, lab_text, patch_text,
     prove_text, rare_text, text,
 };

@@ -76,6 +76,12 @@ fn fitting_prefix_len(text: &str, max_columns: usize) -> usize {
     over.map_or(text.len(), |(at, _)| at)
 }
 
+/// Escapes text for HTML.
+#[cfg(feature = "cli")]
+pub(super) fn escape_html(text: &str) -> String {
+    escaped(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value as Json, json};
 
 use super::Own;
-use super::platform::cloud::Cloud;
+use super::cloud::Cloud;
 use super::settings::resolved_toml::ResolvedTomlWriter;
+use super::settings::section::SelectedPreset;
 use crate::base::Span;
 use crate::config::printed::printed_value;
-use crate::config::{Diagnostics, Entry, Place, Value, ValueKind, schema as entry_schema};
+use crate::config::{Diagnostics, Entry, Key, Place, Value, ValueKind, schema as entry_schema};
 
 /// The version of the scenario file format.
 pub const SCHEMA: u32 = 1;
@@ -36,9 +37,26 @@ pub(super) struct ReadContext<'a> {
     pub(super) presets: BTreeSet<String>,
 }
 
+impl ReadContext<'_> {
+    /// Records a preset if it came from the cloud provider's defaults instead of from the scenario.
+    pub(crate) fn record_default_preset(&mut self, preset_kind: &str, preset: &SelectedPreset) {
+        if self.cloud.is_some() && preset.is_default() {
+            self.presets.insert(format!("`{}` {preset_kind}", preset.preset));
+        }
+    }
+}
+
 /// Quotes text as a TOML string.
 pub(super) fn toml_string_literal(text: &str) -> String {
     printed_value(&Value { kind: ValueKind::String(text.to_owned()), place: Place::Nowhere })
+}
+
+pub(super) fn toml_key(name: &str, place: Place) -> Key {
+    Key { name: name.to_owned(), place }
+}
+
+pub(super) fn toml_string(text: &str, place: Place) -> Value {
+    Value { kind: ValueKind::String(text.to_owned()), place }
 }
 
 /// The JSON Schema of a table that allows no other keys than `properties`.

@@ -1,15 +1,23 @@
-//! Puts the variants of a comparison on the same cluster, where their strategies allow it.
+//! Puts the variants of a comparison on the same cluster, where their strategies allow it, and keeps a scenario's
+//! cluster unchanged when a runbook replaces its strategy.
 //!
 //! Instances, node groups and load balancers default to those of the provider that runs the control plane. A strategy
 //! without a provider would therefore get other nodes than the strategy that it is compared with.
 
 use std::collections::BTreeSet;
 
-use super::Scenario;
-use super::platform::cloud;
+use super::context::{toml_key, toml_string};
+use super::{Own, Scenario, assumed, cloud};
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Key, Override, Place, Table, Value, ValueKind};
-use crate::strategy::managed::ManagedProvider;
+use crate::strategy::entry::ManagedProvider;
+use crate::strategy::runbook::{KOPS_RELEASE_SETTING_KEY, KOPS_SPEC_SETTING_KEYS, RUNBOOK_STRATEGY};
+
+/// The settings of the kOps strategies that a runbook keeps, in the order of [`KOPS_SPEC_SETTING_KEYS`].
+const KOPS_STRATEGY_KEYS: [&str; 2] = ["max_surge", "max_unavailable"];
+
+/// The strategy that an import assumes if its input names no provider and no upgrade tool.
+const IMPORT_FALLBACK_STRATEGY_NAME: &str = "eks-managed";
 
 const MANAGED_CONTROL_PLANE_KEY_PATH: [&str; 3] = ["cluster", "control_plane", cloud::MANAGED_CONTROL_PLANE_KEY];
 
@@ -68,7 +76,7 @@ pub(super) fn apply_common_cloud_provider(base: &Scenario, variants: &mut [&mut 
 }
 
 /// Sets `cluster.control_plane.managed` to the provider of a strategy with a managed control plane, unless it is set.
-pub(super) fn set_managed_provider_if_unset(root: &mut Table, strategy_name: &str) {
+fn set_managed_provider_if_unset(root: &mut Table, strategy_name: &str) {
     let named = cloud::MANAGED_PROVIDERS_BY_NAME
         .iter()
         .find(|(_, provider)| Some(*provider) == ManagedProvider::of_strategy(strategy_name));
@@ -76,6 +84,36 @@ pub(super) fn set_managed_provider_if_unset(root: &mut Table, strategy_name: &st
     if !sets_managed_control_plane_key(root) {
         set_managed_control_plane_key(root, Value { kind, place: Place::Nowhere });
     }
+}
+
+/// Before a runbook replaces the strategy `old_strategy`, stores in the scenario what that strategy implies about the
+/// cluster: that kOps created it, or that a provider manages its control plane.
+pub(super) fn preserve_kops_and_managed_settings(root: &mut Table, old_strategy: &str, custom_catalog: &Own) {
+    let is_guess = old_strategy == IMPORT_FALLBACK_STRATEGY_NAME
+        && assumed::is_strategy_assumed(root)
+        && !has_explicit_node_list(root);
+    if !is_guess && custom_catalog.find_strategy(old_strategy).is_ok_and(|strategy| strategy.hides_etcd) {
+        set_managed_provider_if_unset(root, old_strategy);
+    }
+    let is_kops = old_strategy != RUNBOOK_STRATEGY.entry.name && cloud::uses_kops_strategy(root);
+    if let Some(Value { kind: ValueKind::Table(table), .. }) = root.get_mut("strategy").filter(|_| is_kops) {
+        for (key, _) in &mut table.entries {
+            if let Some(index) = KOPS_STRATEGY_KEYS.iter().position(|name| *name == key.name) {
+                KOPS_SPEC_SETTING_KEYS[index].clone_into(&mut key.name);
+            }
+        }
+        if table.get(KOPS_RELEASE_SETTING_KEY).is_none() {
+            table
+                .entries
+                .push((toml_key(KOPS_RELEASE_SETTING_KEY, Place::Nowhere), toml_string(old_strategy, Place::Nowhere)));
+        }
+    }
+}
+
+/// Whether a node pool lists its real nodes.
+fn has_explicit_node_list(root: &Table) -> bool {
+    let Some(Value { kind: ValueKind::Array(pools), .. }) = root.get("node_pool") else { return false };
+    pools.iter().any(|pool| matches!(&pool.kind, ValueKind::Table(pool) if pool.get("nodes").is_some()))
 }
 
 fn set_managed_control_plane_key(root: &mut Table, value: Value) {

@@ -8,8 +8,8 @@ use super::platform::managed::ControlPlaneHosting;
 use super::read_tables::{self, ScenarioParts};
 use super::settings::{key_hints, presets};
 use super::upgrade::pool_strategy::PoolStrategies;
-use super::upgrade::{fault, runbook, strategy};
-use super::{Limits, Own, assumed, wrong_file_type};
+use super::upgrade::{fault, strategy};
+use super::{Limits, Own, assumed, runbook, wrong_file_type};
 use crate::base::{IdVec, Ratio, Span};
 use crate::config::{
     Diagnostics, Key, Override, Place, Problem, Record, Severity, SourceId, Sources, Table, Value, ValueKind, mistakes,

@@ -9,6 +9,7 @@ pub(crate) mod assumed;
 #[cfg(test)]
 mod builtin_tests;
 mod checks;
+mod cloud;
 mod context;
 mod custom_definitions;
 mod gaps;
@@ -17,6 +18,7 @@ mod infrastructure;
 mod load;
 mod platform;
 mod read_tables;
+mod runbook;
 mod scale_traffic;
 mod schema;
 #[cfg(test)]
@@ -39,11 +41,11 @@ pub use custom_definitions::Own;
 pub use gaps::Gap;
 pub(crate) use load::table_hash_hex;
 pub use load::{Refused, Scenario, Warnings, document, from_table, load, parse, parse_bytes, parse_with, resolved};
+pub(crate) use runbook::RunbookFile;
 pub use scale_traffic::more_load;
 pub use schema::schema;
 pub use upgrade::actors::Beside;
 pub(crate) use upgrade::fault::RUNBOOK_FAULT_PLACEHOLDER_TRIGGER;
 pub use upgrade::objective::{Limits, of_any_plan};
-pub(crate) use upgrade::runbook::RunbookFile;
 pub use upgrade::strategy::Chosen;
 pub use workload::objects::ObjectName;

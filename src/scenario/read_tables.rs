@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use super::accepted::{self, AcceptedFindings};
 use super::assumed::{self, AssumedValues};
+use super::cloud::{self, Cloud};
 use super::context::{ReadContext, SCHEMA, toml_string_literal};
 use super::gaps::{self, Gap};
-use super::platform::cloud::{self, Cloud};
 use super::platform::layout::{self, ParsedLayout};
 use super::platform::managed::ControlPlaneHosting;
 use super::platform::{cluster, pool};

@@ -21,17 +21,16 @@ use super::workload::app_records::{
     CONTAINER_PROBE_TABLE, HPA_TABLE, INGRESS_CONTROLLER_PRESETS, PDB_TABLE, RELEASE_DEFECT_TABLE, SIDECAR_TABLE,
     VOLUME_TABLE, WORKLOAD_TABLE,
 };
-use super::workload::network;
 use super::workload::network_records::{
     CLIENT_ADDRESS_CACHE_TABLE, DNS_QUERIES_TABLE, L2_ANNOUNCEMENT_PRESETS, LAMEDUCK_PERIOD_TABLE,
 };
-use super::workload::operators;
 use super::workload::rollout_records::{
     DAEMON_SET_ROLLOUT_TABLE, DEPLOYMENT_ROLLOUT_TABLE, STATEFUL_SET_ROLLOUT_TABLE,
 };
 use super::workload::service_balancer_records::SERVICE_LOAD_BALANCER_PRESETS;
 use super::workload::traffic_records::{CLIENT_GROUP_TABLE, REQUEST_RATE_WAVE_TABLE};
 use super::workload::webhook::WEBHOOK_TABLE;
+use super::workload::{network, operators};
 use crate::fault::{Aim, CATALOG as FAULTS};
 use crate::strategy::CATALOG as STRATEGIES;
 use crate::strategy::delivery::CATALOG as DELIVERIES;
@@ -169,7 +168,7 @@ fn cluster_schema() -> Json {
     let mut plane = layout::node_group_schema_properties();
     plane.extend([
         ("load_balancer", preset_key_json_schema(&API_LOAD_BALANCER_PRESETS, &[])),
-        (super::platform::cloud::MANAGED_CONTROL_PLANE_KEY, super::platform::managed::managed_key_json_schema()),
+        (super::cloud::MANAGED_CONTROL_PLANE_KEY, super::platform::managed::managed_key_json_schema()),
         ("api_server", section_json_schema(&API_SERVER_TABLE, &[], &[])),
         ("controllers", section_json_schema(&CONTROLLER_MANAGER_TABLE, &[], &[])),
         ("machine", preset_key_json_schema(&INSTANCE_PRESETS, &[])),

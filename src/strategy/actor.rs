@@ -3,9 +3,9 @@
 
 use std::fmt::Debug;
 
-use super::machinery::Window;
 use super::runbook::RunbookRun;
 pub use super::wait::{NotYet, Part, Poll, Wait};
+use crate::base::Span;
 use crate::world::ids::AppId;
 use crate::world::messages::command::{Answer, Command};
 use crate::world::messages::fact::{RolloutStage, StepPhase, Unit};
@@ -208,4 +208,18 @@ impl Orders {
     pub fn end(&mut self, unit: Unit, phase: StepPhase) {
         self.phases.push((unit, phase, false));
     }
+}
+
+/// A recurring maintenance window in which a group's or a node's upgrade may start. A node upgrade in progress always
+/// finishes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Window {
+    /// When the window first opens, measured from the start of the simulation.
+    pub opens: Span,
+    /// How long the window stays open.
+    pub lasts: Span,
+    /// Interval between openings. Must be longer than `lasts`.
+    pub every: Span,
+    /// Whether a node group whose upgrade has started continues after the window closes.
+    pub finishes: bool,
 }

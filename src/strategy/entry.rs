@@ -80,3 +80,13 @@ pub enum Target {
     /// Does not change the Kubernetes version.
     Ignored,
 }
+
+/// The service that runs a managed control plane.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ManagedProvider {
+    Eks,
+    Gke,
+    Aks,
+    /// A managed Kubernetes service that the scenario does not name.
+    Other,
+}

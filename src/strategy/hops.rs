@@ -5,10 +5,9 @@
 //! documentation, "Version Skew Policy"; cluster-api exp/topology/desiredstate (workers are upgraded when they would
 //! otherwise fall too far behind).
 
-use super::actor::{Actor, Orders, Wait};
+use super::actor::{Actor, Orders, Wait, Window};
 use super::actor_sequence::ActorSequence;
 use super::checks::skew::SkewPolicy;
-use super::machinery::Window;
 use super::plan_check::{Refusal, plan_check};
 use crate::base::Version;
 use crate::world::messages::command::Answer;

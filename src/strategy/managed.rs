@@ -3,6 +3,7 @@
 
 use super::actor::{Actor, Orders, Wait};
 use super::actor_sequence::ActorSequence;
+use super::entry::ManagedProvider;
 use super::machinery::parts::{managed_control_plane, reverting_control_plane};
 use super::machinery::{Plan, Run, Stage, Window};
 use super::providers::eks_managed::EKS_MANAGED;
@@ -10,16 +11,6 @@ use super::runbook::RunbookRun;
 use crate::base::Span;
 use crate::world::messages::command::Answer;
 use crate::world::messages::reported::Reported;
-
-/// The service that runs a managed control plane.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ManagedProvider {
-    Eks,
-    Gke,
-    Aks,
-    /// A managed Kubernetes service that the scenario does not name.
-    Other,
-}
 
 impl ManagedProvider {
     /// Returns the managed Kubernetes service to which a built-in upgrade strategy belongs, if any.

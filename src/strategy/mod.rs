@@ -22,6 +22,7 @@ mod providers;
 pub(crate) mod rebalancing;
 pub(crate) mod runbook;
 mod self_hosted;
+mod shell;
 pub mod start;
 #[cfg(test)]
 mod tests;
@@ -42,6 +43,6 @@ pub use actor::{Actor, NotYet, Orders, Part, Poll, Wait};
 pub use catalog::CATALOG;
 pub use entry::{StrategyEntry, Target};
 pub use hops::{Hops, each_minor, goals, walk_check};
-pub use manual::shell::typed_drain;
 pub use plan_check::{Refusal, plan_check};
 pub use self_hosted::cluster_api::refused as cluster_api_refuses;
+pub use shell::typed_drain;

@@ -1,6 +1,5 @@
 //! Command-line arguments. Doc comments in this module and its children are the help text.
 
-mod environment;
 mod examples;
 mod lab;
 mod simulation;
@@ -8,17 +7,23 @@ mod simulation;
 use std::path::PathBuf;
 use std::sync::LazyLock;
 
+use clap::builder::BoolishValueParser;
 use clap::{Parser, Subcommand, ValueEnum};
 use rollproof::import::{Pattern, Selector};
 use rollproof::sim::MODEL_VERSION;
 
 use super::aliases;
-pub(crate) use environment::{ParsedArgs, UsageError, parse, parse_args_ignoring_env};
 pub(crate) use lab::{LabAction, LabArgs, LabStartArgs};
 pub(crate) use simulation::{
     AdviseArgs, CheckArgs, CompareArgs, ExplainArgs, FidelityArgs, ManifestSources, MergeArgs, ProveArgs, RareArgs,
     RunArgs, ScenarioArgs, ShellArgs, VerifyArgs,
 };
+
+/// The environment variable that supplies `--set` overrides.
+pub(crate) const SET_OPTION_ENV_VAR: &str = "ROLLPROOF_SET";
+
+/// The environment variable that sets `--context`.
+pub(crate) const KUBE_CONTEXT_ENV_VAR: &str = "ROLLPROOF_CONTEXT";
 
 /// Help heading of the options that every command accepts.
 const GLOBAL_HEADING: &str = "Global options";
@@ -46,12 +51,12 @@ pub(crate) struct Args {
     pub(crate) color: ColorMode,
 
     /// Print only the verdict and errors
-    #[arg(short, long, global = true, conflicts_with = "verbose", value_parser = environment::switch_parser())]
+    #[arg(short, long, global = true, conflicts_with = "verbose", value_parser = switch_parser())]
     #[arg(env = "ROLLPROOF_QUIET", help_heading = GLOBAL_HEADING)]
     pub(crate) quiet: bool,
 
     /// Print more detail about the run on stderr
-    #[arg(short, long, global = true, value_parser = environment::switch_parser())]
+    #[arg(short, long, global = true, value_parser = switch_parser())]
     #[arg(env = "ROLLPROOF_VERBOSE", help_heading = GLOBAL_HEADING)]
     pub(crate) verbose: bool,
 }
@@ -260,9 +265,15 @@ pub(crate) enum ListCategory {
     Formats,
 }
 
+/// Value parser for an on/off option, whose variable may be `1`, `true`, `yes`, `on` or their opposites.
+pub(crate) fn switch_parser() -> BoolishValueParser {
+    BoolishValueParser::new()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cli::environment::parse_args_ignoring_env;
     use clap::CommandFactory;
 
     #[test]

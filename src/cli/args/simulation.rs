@@ -8,7 +8,7 @@ use rollproof::prove::ask::{FAULTS_MAX, SEEDS_MAX};
 use rollproof::report::compare_formats::ComparisonFormat;
 use rollproof::report::formats::Format;
 
-use super::environment;
+use super::{KUBE_CONTEXT_ENV_VAR, SET_OPTION_ENV_VAR, switch_parser};
 use crate::cli::values;
 
 pub(super) const SCENARIO_HELP_HEADING: &str = "Scenario options";
@@ -27,11 +27,11 @@ pub(crate) struct ManifestSources {
     /// Read the live cluster of this kubeconfig context with kubectl (read-only, never Secrets), in addition to any
     /// manifests
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
-    #[arg(env = environment::KUBE_CONTEXT_ENV_VAR, help_heading = INPUT_HELP_HEADING)]
+    #[arg(env = KUBE_CONTEXT_ENV_VAR, help_heading = INPUT_HELP_HEADING)]
     pub(crate) context: Option<String>,
 
     /// Render each directory that is a kustomization or a Helm chart with your kustomize or helm; never enables plugins
-    #[arg(long, env = "ROLLPROOF_RENDER", value_parser = environment::switch_parser(), help_heading = INPUT_HELP_HEADING)]
+    #[arg(long, env = "ROLLPROOF_RENDER", value_parser = switch_parser(), help_heading = INPUT_HELP_HEADING)]
     pub(crate) render: bool,
 
     /// TOML file with request rates, start-up times and other facts that replace assumptions about the manifests (see
@@ -67,7 +67,7 @@ pub(crate) struct ScenarioArgs {
 
     /// Override a scenario key with a TOML value; can be repeated. ROLLPROOF_SET takes several overrides, separated by
     /// newlines or by `;` outside quotes, and is applied before any --set flags
-    #[arg(long = "set", env = environment::SET_OPTION_ENV_VAR, value_name = "PATH=VALUE", help_heading = SCENARIO_HELP_HEADING)]
+    #[arg(long = "set", env = SET_OPTION_ENV_VAR, value_name = "PATH=VALUE", help_heading = SCENARIO_HELP_HEADING)]
     pub(crate) overrides: Vec<String>,
 
     /// Use this upgrade strategy instead of the scenario's (see `rollproof list strategies`)
@@ -91,7 +91,7 @@ pub(crate) struct ScenarioArgs {
     pub(crate) accept: Vec<String>,
 
     /// Exit 3 (UNDECIDED) if the verdict depends on a value that the input does not give
-    #[arg(long, env = "ROLLPROOF_STRICT", value_parser = environment::switch_parser(), help_heading = VERDICT_HELP_HEADING)]
+    #[arg(long, env = "ROLLPROOF_STRICT", value_parser = switch_parser(), help_heading = VERDICT_HELP_HEADING)]
     pub(crate) strict: bool,
 }
 
@@ -120,7 +120,7 @@ pub(crate) struct RunArgs {
     pub(crate) out: PathBuf,
 
     /// Print the result without writing any files
-    #[arg(long, conflicts_with = "write", value_parser = environment::switch_parser())]
+    #[arg(long, conflicts_with = "write", value_parser = switch_parser())]
     #[arg(env = "ROLLPROOF_NO_OUT", help_heading = OUTPUT_FILES_HELP_HEADING)]
     pub(crate) no_out: bool,
 }

@@ -14,12 +14,12 @@ use serde::Serialize;
 
 use super::init;
 use crate::cli::args::{AdviseArgs, Args};
+use crate::cli::commands::patch;
 use crate::cli::exit::{Exit, Failure};
 use crate::cli::input::plan::ScenarioSource;
 use crate::cli::output::progress::StageProgress;
 use crate::cli::output::result;
 use crate::cli::output::terminal::Terminal;
-use crate::cli::storage::patch;
 
 /// The number of simulation events to spend on testing suggested changes unless --seeds is given: a few seconds of CPU
 /// time.

@@ -10,7 +10,8 @@ use rollproof::report::safe::escaped;
 
 use super::compare::compare_resuming_shards;
 use super::prove::prove_resuming_shards;
-use crate::cli::args::{self, Args, Command, MergeArgs};
+use crate::cli::args::{Args, Command, MergeArgs};
+use crate::cli::environment::parse_args_ignoring_env;
 use crate::cli::exit::{Exit, Failure};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::shard::{self, CompletedShard, METADATA_FILE, MergedShards, describe_request_difference};
@@ -35,7 +36,7 @@ pub(crate) fn run_merge_command(args: &Args, options: &MergeArgs, terminal: &mut
     let mut words = first.metadata.words.clone();
     words.extend(["--out".to_owned(), options.out.to_string_lossy().into_owned()]);
     words.extend(options.jobs.map(|jobs| format!("--jobs={jobs}")));
-    match args::parse_args_ignoring_env(words).map(|stored| stored.command) {
+    match parse_args_ignoring_env(words).map(|stored| stored.command) {
         Ok(Command::Prove(prove)) => prove_resuming_shards(args, &prove, Some(MergedShards::merge(&parts)?), terminal),
         Ok(Command::Compare(compare)) => {
             compare_resuming_shards(args, &compare, Some(MergedShards::merge(&parts)?), terminal)

@@ -4,6 +4,5 @@ pub(super) mod lab_folder;
 pub(super) mod manifests;
 pub(super) mod plan;
 pub(super) mod runbook;
-pub(super) mod scenarios;
 pub(super) mod stdin;
 pub(super) mod student_dir;

@@ -4,5 +4,4 @@ pub(super) mod baseline;
 pub(super) mod files;
 pub(super) mod index;
 pub(super) mod journal;
-pub(super) mod patch;
 pub(super) mod shard;

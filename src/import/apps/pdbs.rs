@@ -3,13 +3,12 @@
 use super::label_index::WorkloadLabelIndex;
 use super::operator_workloads::selector_targets_custom_resource;
 use super::{App, SelectedPodCount};
-use crate::import::cluster::toml_int_or_percent;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
 use crate::import::output::gaps::{Gap, UnsimulatedPart};
 use crate::import::output::naming::UniqueNameAllocator;
-use crate::import::output::tables::{Origin, ScenarioTable, toml_string};
+use crate::import::output::tables::{Origin, ScenarioTable, toml_int_or_percent, toml_string};
 use crate::import::syntax::tree::YamlRef;
 
 const MIN_AVAILABLE_KEY: &str = "min_available";

@@ -1,8 +1,7 @@
 //! Imports a workload's update strategy into `[app.NAME.rollout]`.
 
 use super::{App, WorkloadKind};
-use crate::import::cluster::toml_int_or_percent;
-use crate::import::output::tables::toml_seconds;
+use crate::import::output::tables::{toml_int_or_percent, toml_seconds};
 use crate::import::syntax::tree::{Location, YamlRef};
 
 pub(crate) fn add_rollout_keys(app: &mut App<'_>) {

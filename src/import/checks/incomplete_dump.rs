@@ -65,8 +65,8 @@ pub(crate) fn missing_kind_warnings(objects: &[Object<'_>]) -> Vec<Message> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::import::objects::{Wanted, filtered_sorted_objects};
-    use crate::import::sources::read::Files;
+    use crate::import::objects::Wanted;
+    use crate::import::sources::read::{Files, filtered_sorted_objects};
 
     const POD_MANIFEST: &str = "{apiVersion: v1, kind: Pod, metadata: {name: p}, spec: {containers: [{name: c, image: i}]}, \
                        status: {phase: Running}}";

@@ -2,11 +2,11 @@
 //! Source: cluster-api `api/core/v1beta1`, `v1beta2` and `api/controlplane/kubeadm`.
 
 use super::upgrade_tools::toml_duration;
-use super::{Cluster, ControlPlaneNodes, NodePool, Taint, UpgradeTool, flags, to_owned_pairs, toml_int_or_percent};
+use super::{Cluster, ControlPlaneNodes, NodePool, Taint, UpgradeTool, flags, to_owned_pairs};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
 use crate::import::output::naming::UniqueNameAllocator;
-use crate::import::output::tables::{Origin, ScenarioTable, Sourced, TomlLine, UnsupportedField};
+use crate::import::output::tables::{Origin, ScenarioTable, Sourced, TomlLine, UnsupportedField, toml_int_or_percent};
 use crate::import::syntax::tree::{Location, YamlRef};
 use crate::import::syntax::versions::parse_version_and_has_patch;
 

@@ -2,11 +2,11 @@
 //! `defaults.go`.
 
 use super::upgrade_tools::{self, EKS_AUTO_STRATEGY_NAME};
-use super::{Cluster, NodePool, Taint, UpgradeTool, to_owned_pairs, toml_int_or_percent};
+use super::{Cluster, NodePool, Taint, UpgradeTool, to_owned_pairs};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
 use crate::import::output::naming::UniqueNameAllocator;
-use crate::import::output::tables::{Sourced, UnsupportedField, toml_string};
+use crate::import::output::tables::{Sourced, UnsupportedField, toml_int_or_percent, toml_string};
 use crate::import::syntax::tree::YamlRef;
 use crate::import::syntax::versions::parse_version_and_has_patch;
 

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use super::instance_types::TYPICAL_NODE_MILLICORES_AND_MIB;
 use super::static_pods::{api_server_nodes, has_api_server, is_static_pod, requested_millicores_and_mib};
 use super::{Cluster, ControlPlaneAllocatable, ControlPlaneNodes, LiveNode, NodePool, Taint, provider};
 use crate::config::taint::CONTROL_PLANE_TAINT_KEY;
-use crate::import::apps::scheduling::node_sizing::TYPICAL_NODE_MILLICORES_AND_MIB;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::output::tables::Sourced;

@@ -1,5 +1,8 @@
 //! Derives a node's CPU and memory from the name of its instance type, using each cloud's naming convention.
 
+/// The allocatable millicores and MiB of a typical node with 4 cores and 16 GiB.
+pub(crate) const TYPICAL_NODE_MILLICORES_AND_MIB: (u32, u32) = (3_900, 14_000);
+
 /// The CPU and memory of an instance type before any is reserved for the system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct InstanceCapacity {

@@ -3,11 +3,13 @@
 use std::collections::BTreeSet;
 
 use super::upgrade_tools::KARPENTER_STRATEGY_NAME;
-use super::{Cluster, ControlPlaneNodes, NodePool, Taint, UpgradeTool, flags, to_owned_pairs, toml_int_or_percent};
+use super::{Cluster, ControlPlaneNodes, NodePool, Taint, UpgradeTool, flags, to_owned_pairs};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
 use crate::import::output::naming::UniqueNameAllocator;
-use crate::import::output::tables::{Origin, ScenarioTable, Sourced, TomlLine, UnsupportedField, toml_string};
+use crate::import::output::tables::{
+    Origin, ScenarioTable, Sourced, TomlLine, UnsupportedField, toml_int_or_percent, toml_string,
+};
 use crate::import::syntax::tree::{Location, YamlRef};
 use crate::import::syntax::versions::parse_version_and_has_patch;
 

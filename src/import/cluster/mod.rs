@@ -29,7 +29,7 @@ pub(super) use upgrade_tools::strategies_share_tool_or_provider;
 use super::objects::Object;
 use super::output::gaps::Gap;
 use super::output::naming::UniqueNameAllocator;
-use super::output::tables::{ScenarioTable, Sourced, TomlLine, UnsupportedField, toml_string};
+use super::output::tables::{ScenarioTable, Sourced, TomlLine, UnsupportedField};
 use super::syntax::tree::{Location, YamlRef};
 use crate::base::Version;
 pub(super) use crate::config::taint::Taint;
@@ -274,18 +274,6 @@ impl Cluster {
             value: value.to_string(),
             origin: super::output::tables::Origin::Taken(location),
         });
-    }
-}
-
-/// Formats a non-negative integer or a percentage up to 100% as TOML.
-pub(super) fn toml_int_or_percent(yaml: YamlRef<'_>) -> Option<String> {
-    let text = yaml.text()?;
-    match yaml.as_int() {
-        Some(count) => u32::try_from(count).ok().map(|count| count.to_string()),
-        None => text
-            .strip_suffix('%')
-            .filter(|share| share.parse::<u8>().is_ok_and(|share| share <= 100))
-            .map(|_| toml_string(text)),
     }
 }
 

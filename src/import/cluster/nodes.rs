@@ -8,8 +8,8 @@ use super::{
 };
 use crate::base::Version;
 use crate::config::selector::{HOSTNAME_LABEL, NODE_NAME_FIELD};
-use crate::import::apps::scheduling::placement::node_selector_terms;
 use crate::import::objects::kinds::Kind;
+use crate::import::objects::selector::node_selector_terms;
 use crate::import::objects::{Labels, Object};
 use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::Sourced;

@@ -5,7 +5,7 @@
 
 mod accept;
 mod clients;
-mod parse;
+pub(super) mod parse;
 mod workloads;
 
 use std::path::{Path, PathBuf};
@@ -14,10 +14,9 @@ pub(super) use workloads::FactsByWorkload;
 
 use super::message::{Message, Unusable, code};
 use super::output::tables::{ScenarioTable, TomlLine};
-use super::sources::read::Files;
 use super::syntax::pattern::Pattern;
 use super::syntax::tree::Location;
-use crate::config::{Diagnostics, Sources, nearest};
+use crate::config::nearest;
 
 /// The name of the facts file that is read automatically if it is in the input.
 pub const FACTS_FILE: &str = "rollproof-facts.toml";
@@ -113,36 +112,5 @@ pub(super) fn find_facts_file(paths: &[PathBuf], exclude: &[Pattern]) -> Result<
             let error = Message::error(code::OPTION, second.display().to_string(), text);
             Err(Unusable { messages: vec![error.with_help("merge the files, or choose one with --facts FILE")] })
         }
-    }
-}
-
-impl Files {
-    /// Adds user-supplied values (facts) that replace the import's guesses. `text` is the contents of a facts file, and
-    /// `name` is its file name in messages. Earlier facts are discarded.
-    ///
-    /// # Errors
-    /// Lists every unknown key and invalid value.
-    pub fn with_facts(mut self, name: &str, text: &str) -> Result<Files, Unusable> {
-        let (mut sources, problems) = (Sources::new(), Diagnostics::new());
-        let id = sources.add(name, text);
-        self.facts = parse::parse_facts_file(&sources, Some(id), &problems, self.file_names.len() as u32)?;
-        self.file_names.push(name.to_owned());
-        Ok(self)
-    }
-}
-
-/// Adds the facts file at `path` to `files`, and reports its errors together with those of the manifests.
-pub(super) fn read_facts_file(files: Result<Files, Unusable>, path: &Path) -> Result<Files, Unusable> {
-    let (mut sources, problems) = (Sources::new(), Diagnostics::new());
-    let id = sources.read(path, &problems);
-    let index = files.as_ref().map_or(0, |files| files.file_names.len() as u32);
-    match (files, parse::parse_facts_file(&sources, id, &problems, index)) {
-        (Ok(mut files), Ok(facts)) => {
-            files.file_names.push(facts.file.clone());
-            files.facts = facts;
-            Ok(files)
-        }
-        (Err(unusable), Ok(_)) | (Ok(_), Err(unusable)) => Err(unusable),
-        (Err(manifests), Err(facts)) => Err(Unusable { messages: [manifests.messages, facts.messages].concat() }),
     }
 }

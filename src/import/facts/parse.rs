@@ -92,7 +92,7 @@ impl ValueType {
 }
 
 /// Parses the source `id`, which is `None` if it could not be read. `file_index` is its index among the input's files.
-pub(super) fn parse_facts_file(
+pub(crate) fn parse_facts_file(
     sources: &Sources,
     id: Option<SourceId>,
     problems: &Diagnostics,

@@ -1,6 +1,16 @@
 //! Classifies Kubernetes kinds by the role that they play in an import.
 
-use crate::import::sources::terraform;
+use crate::import::syntax::unrendered::is_chart_or_template_installer;
+
+/// The API group of the documents that stand for Terraform resources. Their `kind` is the resource type.
+pub(crate) const TERRAFORM_PSEUDO_API_GROUP: &str = "terraform-show";
+
+pub(crate) const EKS_CLUSTER_TF_TYPE: &str = "aws_eks_cluster";
+pub(crate) const EKS_NODE_GROUP_TF_TYPE: &str = "aws_eks_node_group";
+pub(crate) const GKE_CLUSTER_TF_TYPE: &str = "google_container_cluster";
+pub(crate) const GKE_NODE_POOL_TF_TYPE: &str = "google_container_node_pool";
+pub(crate) const AKS_CLUSTER_TF_TYPE: &str = "azurerm_kubernetes_cluster";
+pub(crate) const AKS_NODE_POOL_TF_TYPE: &str = "azurerm_kubernetes_cluster_node_pool";
 
 /// The category of a Kubernetes object, which determines how the import reads it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -119,8 +129,8 @@ impl Kind {
             }
             ("infrastructure.cluster.x-k8s.io", "AzureManagedControlPlane") => Kind::MachineTemplate,
             ("eksctl.io", "ClusterConfig") => Kind::Eksctl,
-            (terraform::TERRAFORM_PSEUDO_API_GROUP, _) if kind.ends_with("_cluster") => Kind::TerraformCluster,
-            (terraform::TERRAFORM_PSEUDO_API_GROUP, _) => Kind::TerraformPool,
+            (TERRAFORM_PSEUDO_API_GROUP, _) if kind.ends_with("_cluster") => Kind::TerraformCluster,
+            (TERRAFORM_PSEUDO_API_GROUP, _) => Kind::TerraformPool,
             ("karpenter.sh", "NodePool" | "Provisioner") => Kind::KarpenterNodePool,
             ("kubeadm.k8s.io", "ClusterConfiguration" | "MasterConfiguration" | "InitConfiguration") => Kind::Kubeadm,
             ("helm.toolkit.fluxcd.io", "HelmRelease")
@@ -228,19 +238,6 @@ impl Kind {
             Kind::Other => "not simulated: unknown kind",
         }
     }
-}
-
-/// Whether a kind deploys objects from a template, chart or repository, other than those of Flux and Argo CD.
-pub(crate) fn is_chart_or_template_installer(group: &str, kind: &str) -> bool {
-    matches!(
-        (group, kind),
-        ("template.openshift.io", "Template")
-            | ("helm.cattle.io", "HelmChart")
-            | ("fleet.cattle.io", "GitRepo")
-            | ("helm.crossplane.io", "Release")
-            | ("kappctrl.k14s.io", "App")
-            | ("packaging.carvel.dev", "PackageInstall")
-    )
 }
 
 /// The kinds that cannot change the outcome of an upgrade: an API group, and its kinds or `*` for every kind in the

@@ -6,9 +6,8 @@ pub(super) mod selector;
 
 use std::borrow::Cow;
 
-use super::sources::read::{Document, Files};
 use super::syntax::pattern::Pattern;
-use super::syntax::tree::{YamlRef, YamlValue};
+use super::syntax::tree::{Document, YamlRef, YamlValue};
 use crate::base::DynSort;
 use kinds::Kind;
 use selector::Selector;
@@ -110,15 +109,6 @@ pub struct Wanted {
     pub exclude: Vec<Pattern>,
 }
 
-/// Returns the objects that pass the filters, sorted by [`ObjectId`] so that the order of the files does not affect the
-/// scenario. Several definitions of one object stay in file order.
-pub(super) fn filtered_sorted_objects<'a>(files: &'a Files, filters: &Wanted) -> Vec<Object<'a>> {
-    let mut all = FlattenedObjects::from_documents(&files.documents).objects;
-    all.retain(|object| filters.includes_object(object, &files.file_names[object.yaml.file_index as usize]));
-    all.dyn_sort_by_key(Object::identity);
-    all
-}
-
 /// Adds objects that a controller would create to those of the input, in the same order as [`filtered_sorted_objects`].
 pub(super) fn merge_with_generated_objects<'o, 'a>(
     objects: &'o [Object<'a>],
@@ -139,7 +129,7 @@ pub(super) fn template_lacks_containers(object: &Object<'_>) -> bool {
 }
 
 impl Wanted {
-    fn includes_object(&self, object: &Object<'_>, file: &str) -> bool {
+    pub(super) fn includes_object(&self, object: &Object<'_>, file: &str) -> bool {
         let named = format!("{}/{}", object.namespace, object.name);
         let excluded = |pattern: &Pattern| [file, object.namespace, &named].iter().any(|text| pattern.fits(text));
         // An object without `spec` may be truncated before its namespace. Keep it, so that the truncation is reported.
@@ -251,6 +241,7 @@ fn type_from_self_link<'a>(yaml: YamlRef<'a>) -> Option<(&'a str, &'a str)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::import::sources::read::{Files, filtered_sorted_objects};
 
     fn summarize_parsed_objects(yaml: &str) -> Vec<String> {
         let files = Files::of_text("all.yaml", yaml).expect("it is YAML");

@@ -40,3 +40,22 @@ impl Selector {
         }
     }
 }
+
+pub(crate) const NODE_AFFINITY_TERMS_PATH: &str =
+    "affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms";
+
+/// Combines `nodeSelector` and required node affinity into selectors of which a node must match one. Empty if every
+/// node matches.
+pub(crate) fn node_selector_terms(pod: YamlRef<'_>) -> Vec<Selector> {
+    let labels = Selector::from_label_map(pod.field("nodeSelector"));
+    let term = |term: YamlRef<'_>| {
+        let mut selector = labels.clone();
+        selector.add_match_expressions(term.items_at("matchExpressions").chain(term.items_at("matchFields")));
+        selector
+    };
+    let mut terms: Vec<Selector> = pod.items_at(NODE_AFFINITY_TERMS_PATH).map(term).collect();
+    if terms.is_empty() && !labels.is_empty() {
+        terms.push(labels);
+    }
+    terms
+}

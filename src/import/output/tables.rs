@@ -6,7 +6,7 @@ use std::fmt::Display;
 use super::gaps::Gap;
 use crate::config::printed::printed_value;
 use crate::config::{Place, Value as TomlValue, ValueKind};
-use crate::import::syntax::tree::Location;
+use crate::import::syntax::tree::{Location, YamlRef};
 
 /// The source of a value in an imported scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -134,5 +134,17 @@ pub(crate) fn toml_array(values: impl Iterator<Item = String>) -> String {
     match values.join(", ") {
         inline if inline.len() <= INLINE_ARRAY_MAX_BYTES => format!("[{inline}]"),
         _ => format!("[\n  {},\n]", values.join(",\n  ")),
+    }
+}
+
+/// Formats a non-negative integer or a percentage up to 100% as TOML.
+pub(crate) fn toml_int_or_percent(yaml: YamlRef<'_>) -> Option<String> {
+    let text = yaml.text()?;
+    match yaml.as_int() {
+        Some(count) => u32::try_from(count).ok().map(|count| count.to_string()),
+        None => text
+            .strip_suffix('%')
+            .filter(|share| share.parse::<u8>().is_ok_and(|share| share <= 100))
+            .map(|_| toml_string(text)),
     }
 }

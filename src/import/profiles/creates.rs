@@ -12,8 +12,7 @@ use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::objects::selector::Selector;
 use crate::import::objects::{FlattenedObjects, Labels, Object, is_workload_kind, labels_at};
-use crate::import::sources::read::Document;
-use crate::import::syntax::tree::{YamlNode, YamlValue};
+use crate::import::syntax::tree::{Document, YamlNode, YamlValue};
 
 /// A `[[creates]]` table of a profile.
 #[derive(Clone, Debug)]

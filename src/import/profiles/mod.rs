@@ -18,12 +18,10 @@ mod query;
 mod roles;
 mod scenario_keys;
 
-use std::path::Path;
 use std::sync::LazyLock;
 
 use super::apps::App;
 use super::message::{Message, Unusable, code};
-use super::sources::read::Files;
 use crate::config::{Diagnostics, SourceId, Sources};
 use creates::OperatorCreationRule;
 use matcher::WorkloadMatcher;
@@ -140,7 +138,7 @@ impl Profiles {
         self.user_profiles.iter().filter(|profile| !is_used(profile)).map(warning).collect()
     }
 
-    fn add(&mut self, profile: Profile) -> Result<(), Unusable> {
+    pub(super) fn add(&mut self, profile: Profile) -> Result<(), Unusable> {
         if let Some(first) = self.user_profiles.iter().find(|added| added.name == profile.name) {
             let text = format!("{} already defines a profile named `{}`", first.file, profile.name);
             let error = Message::error(crate::config::code::DUPLICATE, profile.file, text);
@@ -151,37 +149,18 @@ impl Profiles {
     }
 }
 
-fn parse_profile_text(name: &str, text: &str) -> Result<Profile, Unusable> {
+pub(super) fn parse_profile_text(name: &str, text: &str) -> Result<Profile, Unusable> {
     let mut sources = Sources::new();
     let id = sources.add(name, text);
     parse_profile_source(&sources, Some(id), &Diagnostics::new())
 }
 
 /// Parses the source `id`, which is `None` if it could not be read.
-fn parse_profile_source(sources: &Sources, id: Option<SourceId>, problems: &Diagnostics) -> Result<Profile, Unusable> {
+pub(super) fn parse_profile_source(
+    sources: &Sources,
+    id: Option<SourceId>,
+    problems: &Diagnostics,
+) -> Result<Profile, Unusable> {
     let profile = id.map(|id| parse::parse_profile(sources, id, problems));
     profile.filter(|_| !problems.has_errors()).ok_or_else(|| Unusable::from_diagnostics(sources, problems))
-}
-
-impl Files {
-    /// Adds a product profile, which describes an operator or a replicated application (see `rollproof guide
-    /// operators`). `text` is the contents of a profile file, and `name` is its file name in messages.
-    ///
-    /// # Errors
-    /// Lists every unknown key and invalid value.
-    pub fn with_profile(mut self, name: &str, text: &str) -> Result<Files, Unusable> {
-        self.profiles.add(parse_profile_text(name, text)?)?;
-        Ok(self)
-    }
-}
-
-/// Adds the profile at `path` to `files`, and reports its errors together with the earlier ones.
-pub(super) fn read_profile_file(files: Result<Files, Unusable>, path: &Path) -> Result<Files, Unusable> {
-    let (mut sources, problems) = (Sources::new(), Diagnostics::new());
-    let id = sources.read(path, &problems);
-    match (files, parse_profile_source(&sources, id, &problems)) {
-        (Ok(mut files), Ok(profile)) => files.profiles.add(profile).map(|()| files),
-        (Err(unusable), Ok(_)) | (Ok(_), Err(unusable)) => Err(unusable),
-        (Err(earlier), Err(own)) => Err(Unusable { messages: [earlier.messages, own.messages].concat() }),
-    }
 }

@@ -2,15 +2,18 @@
 
 use std::collections::BTreeSet;
 use std::io::Read;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
 use super::live;
 use super::read::Files;
 use super::render::HelmOrKustomizeDir;
+use crate::config::{Diagnostics, Sources};
+use crate::import::facts;
+use crate::import::facts::parse::parse_facts_file;
 use crate::import::message::Unusable;
+use crate::import::profiles::{parse_profile_source, parse_profile_text};
 use crate::import::syntax::pattern::Pattern;
-use crate::import::{facts, profiles};
 
 /// The sources that an import reads its objects from.
 #[derive(Clone, Debug, Default)]
@@ -61,12 +64,10 @@ impl Input {
         {
             files.messages.push(error);
         }
-        let files = self
-            .profiles
-            .iter()
-            .fold(files.run_cross_file_checks(), |files, path| profiles::read_profile_file(files, path));
+        let files =
+            self.profiles.iter().fold(files.run_cross_file_checks(), |files, path| read_profile_file(files, path));
         match facts_file {
-            Some(path) => facts::read_facts_file(files, &path),
+            Some(path) => read_facts_file(files, &path),
             None => files,
         }
     }
@@ -74,5 +75,57 @@ impl Input {
     /// Whether any of the paths is a kustomization or a Helm chart, which `render` applies to.
     pub fn has_renderable_path(&self) -> bool {
         self.paths.iter().any(|path| HelmOrKustomizeDir::detect(path).is_some())
+    }
+}
+
+impl Files {
+    /// Adds user-supplied values (facts) that replace the import's guesses. `text` is the contents of a facts file, and
+    /// `name` is its file name in messages. Earlier facts are discarded.
+    ///
+    /// # Errors
+    /// Lists every unknown key and invalid value.
+    pub fn with_facts(mut self, name: &str, text: &str) -> Result<Files, Unusable> {
+        let (mut sources, problems) = (Sources::new(), Diagnostics::new());
+        let id = sources.add(name, text);
+        self.facts = parse_facts_file(&sources, Some(id), &problems, self.file_names.len() as u32)?;
+        self.file_names.push(name.to_owned());
+        Ok(self)
+    }
+
+    /// Adds a product profile, which describes an operator or a replicated application (see `rollproof guide
+    /// operators`). `text` is the contents of a profile file, and `name` is its file name in messages.
+    ///
+    /// # Errors
+    /// Lists every unknown key and invalid value.
+    pub fn with_profile(mut self, name: &str, text: &str) -> Result<Files, Unusable> {
+        self.profiles.add(parse_profile_text(name, text)?)?;
+        Ok(self)
+    }
+}
+
+/// Adds the facts file at `path` to `files`, and reports its errors together with those of the manifests.
+fn read_facts_file(files: Result<Files, Unusable>, path: &Path) -> Result<Files, Unusable> {
+    let (mut sources, problems) = (Sources::new(), Diagnostics::new());
+    let id = sources.read(path, &problems);
+    let index = files.as_ref().map_or(0, |files| files.file_names.len() as u32);
+    match (files, parse_facts_file(&sources, id, &problems, index)) {
+        (Ok(mut files), Ok(facts)) => {
+            files.file_names.push(facts.file.clone());
+            files.facts = facts;
+            Ok(files)
+        }
+        (Err(unusable), Ok(_)) | (Ok(_), Err(unusable)) => Err(unusable),
+        (Err(manifests), Err(facts)) => Err(Unusable { messages: [manifests.messages, facts.messages].concat() }),
+    }
+}
+
+/// Adds the profile at `path` to `files`, and reports its errors together with the earlier ones.
+fn read_profile_file(files: Result<Files, Unusable>, path: &Path) -> Result<Files, Unusable> {
+    let (mut sources, problems) = (Sources::new(), Diagnostics::new());
+    let id = sources.read(path, &problems);
+    match (files, parse_profile_source(&sources, id, &problems)) {
+        (Ok(mut files), Ok(profile)) => files.profiles.add(profile).map(|()| files),
+        (Err(unusable), Ok(_)) | (Ok(_), Err(unusable)) => Err(unusable),
+        (Err(earlier), Err(own)) => Err(Unusable { messages: [earlier.messages, own.messages].concat() }),
     }
 }

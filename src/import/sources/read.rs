@@ -10,17 +10,18 @@ use super::kustomize::{self, Kustomization, KustomizeRole};
 use super::live::LiveClusterInfo;
 use super::terraform;
 use super::walk::{MAX_ENTRIES, MAX_LEVELS, WalkEntry, WalkLimitError, walk_directory};
+use crate::base::DynSort;
 use crate::config::{code as config_code, no_text, utf16};
 use crate::import::checks::damaged_objects;
 use crate::import::facts::FactsFile;
 use crate::import::message::{Message, Unusable, code};
-use crate::import::objects::FlattenedObjects;
+use crate::import::objects::{FlattenedObjects, Object, Wanted};
 use crate::import::output::toml_output;
 use crate::import::profiles::Profiles;
 use crate::import::syntax::parse::{self, EXPORT_AS_YAML_HELP_TEXT, ParseFailure, ParsedFile};
 use crate::import::syntax::pattern::Pattern;
 use crate::import::syntax::sniff::{looks_like_manifest, names_a_kind};
-use crate::import::syntax::tree::{YamlNode, YamlRef};
+use crate::import::syntax::tree::{Document, YamlNode, YamlRef};
 use crate::import::syntax::yaml::MAX_DOCUMENTS;
 use crate::import::syntax::{internal_format, unrendered};
 
@@ -32,13 +33,6 @@ pub const MAX_FILES: usize = MAX_ENTRIES;
 const STDIN_SNIFF_BYTES: usize = 4 << 20;
 /// The file name of standard input in messages.
 const STDIN_NAME: &str = "<stdin>";
-
-/// A parsed YAML or JSON document, with the index of its file.
-#[derive(Clone, Debug)]
-pub(crate) struct Document {
-    pub(crate) file_index: u32,
-    pub(crate) node: YamlNode,
-}
 
 /// A YAML or JSON file in a directory that contributes nothing to the scenario.
 #[derive(Clone, Debug)]
@@ -403,4 +397,13 @@ fn is_device(kind: fs::FileType) -> bool {
 #[cfg(not(unix))]
 fn is_device(_: fs::FileType) -> bool {
     false
+}
+
+/// Returns the objects that pass the filters, sorted by [`ObjectId`] so that the order of the files does not affect the
+/// scenario. Several definitions of one object stay in file order.
+pub(crate) fn filtered_sorted_objects<'a>(files: &'a Files, filters: &Wanted) -> Vec<Object<'a>> {
+    let mut all = FlattenedObjects::from_documents(&files.documents).objects;
+    all.retain(|object| filters.includes_object(object, &files.file_names[object.yaml.file_index as usize]));
+    all.dyn_sort_by_key(Object::identity);
+    all
 }

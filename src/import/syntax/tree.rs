@@ -1,6 +1,13 @@
 //! The tree of a parsed YAML or JSON document, with line numbers. Scalars stay text, and the caller chooses their type:
 //! in Kubernetes `"3"` is a valid label value but an invalid count, and `yes` can mean true.
 
+/// A parsed YAML or JSON document, with the index of its file.
+#[derive(Clone, Debug)]
+pub(crate) struct Document {
+    pub(crate) file_index: u32,
+    pub(crate) node: YamlNode,
+}
+
 /// A location in the input: a file and a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Location {

@@ -3,7 +3,6 @@
 use super::tree::YamlNode;
 use crate::config::escape::shell_quote;
 use crate::import::message::{Message, code};
-use crate::import::objects::kinds::is_chart_or_template_installer;
 
 fn not_rendered_warning(place: &str, text: &str, help: impl Into<String>) -> Message {
     Message::warning(code::NOT_RENDERED, place, text).with_help(help)
@@ -95,6 +94,19 @@ pub(crate) fn gitops_resource_warning(document: &YamlNode, place: &str) -> Optio
         _ => return None,
     };
     Some(not_rendered_warning(place, &format!("rollproof cannot read the objects that this {resource} deploys"), help))
+}
+
+/// Whether a kind deploys objects from a template, chart or repository, other than those of Flux and Argo CD.
+pub(crate) fn is_chart_or_template_installer(group: &str, kind: &str) -> bool {
+    matches!(
+        (group, kind),
+        ("template.openshift.io", "Template")
+            | ("helm.cattle.io", "HelmChart")
+            | ("fleet.cattle.io", "GitRepo")
+            | ("helm.crossplane.io", "Release")
+            | ("kappctrl.k14s.io", "App")
+            | ("packaging.carvel.dev", "PackageInstall")
+    )
 }
 
 /// Whether a template action explains a syntax error in the line that starts at byte `line_start`.

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
 
 use super::control::{ControlRunSample, ControlRunSpec, ControlRuns, InjectedFault, WorstHarm};
-use super::cost::{Cost, harm_limit_with_tolerance};
+use super::cost::{Cost, harm_limit_with_tolerance, to_nanos};
 use super::unavoidable::{self, FailoverReplay};
 use super::violations::{Measure, ViolatingRun, Violation, ViolationClass};
 use crate::base::{DynSort, Span};
@@ -19,7 +19,6 @@ use crate::config::{Value, ValueKind};
 use crate::fault::Target;
 use crate::observe::failovers::{ControlPlaneFailover, ControlPlaneFailoverKind};
 use crate::observe::laws::{self, Objective};
-use crate::prove::comparison::drawn::to_nanos;
 use crate::scenario::{Scenario, Severity};
 use crate::sim::outcome::{LIMIT, Verdict};
 use crate::sim::{InternalError, Outcome};

@@ -8,12 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-use super::cost::Cost;
+use super::cost::{Cost, to_nanos};
 use super::outage;
 use super::unavoidable::FailoverReplay;
 use crate::base::{Span, Time, Version};
 use crate::fault::{FaultSpec, Target, Trigger};
-use crate::prove::comparison::drawn::to_nanos;
 use crate::prove::explore::placement::Aimed;
 use crate::scenario::{Chosen, Scenario};
 use crate::sim::impact::ClientHarm;

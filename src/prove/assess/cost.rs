@@ -54,3 +54,8 @@ impl Ordinary {
         self.in_upgrade = self.in_upgrade.max(other.in_upgrade);
     }
 }
+
+/// Converts seconds to whole nanoseconds.
+pub(in crate::prove) fn to_nanos(seconds: f64) -> u64 {
+    (seconds * 1e9).round().max(0.0) as u64
+}

@@ -3,8 +3,7 @@
 use serde::Serialize;
 
 use super::risk::Risk;
-use crate::prove::explore::search::count_phrase;
-use crate::prove::report::{Method, Proof, Stage};
+use crate::prove::report::{Method, Proof, Stage, count_phrase};
 use crate::sim::outcome::Verdict;
 
 /// Reports always list the verdicts for up to this number of faults, even if they were not requested.

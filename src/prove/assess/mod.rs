@@ -3,7 +3,6 @@
 pub(super) mod classify;
 mod control;
 pub mod cost;
-pub(super) mod flaws;
 pub mod levels;
 pub mod objective;
 pub mod outage;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::sweep::Point;
+use crate::prove::assess::cost::to_nanos;
 use crate::sim::Outcome;
 use crate::sim::outcome::{FiredFault, LIMIT, UpgradeResult, Verdict};
 
@@ -88,11 +89,6 @@ pub struct Drawn {
     pub(in crate::prove) causes: BTreeMap<String, u64>,
     pub(crate) digest: String,
     pub(in crate::prove) point: Point,
-}
-
-/// Converts seconds to whole nanoseconds.
-pub(in crate::prove) fn to_nanos(seconds: f64) -> u64 {
-    (seconds * 1e9).round().max(0.0) as u64
 }
 
 /// Converts nanoseconds to seconds.

@@ -10,8 +10,9 @@ use std::cmp::Ordering;
 use serde::Serialize;
 
 use super::compare::{Pair, Row, VariantRisk};
-use super::drawn::{Drawn, to_nanos};
+use super::drawn::Drawn;
 use crate::base::DynSort;
+use crate::prove::assess::cost::to_nanos;
 use crate::prove::assess::risk::Chance;
 use crate::prove::probability;
 use crate::statistics::{holm, paired};

@@ -11,7 +11,7 @@ use crate::base::{Span, Time};
 use crate::fault::{FaultSpec, Trigger};
 use crate::observe::failovers::ControlPlaneFailoverKind;
 use crate::prove::assess::classify::HarmClassifier;
-use crate::prove::comparison::drawn::to_nanos;
+use crate::prove::assess::cost::to_nanos;
 use crate::prove::stored::batch::{Failed, catch_run_failure};
 use crate::scenario::Scenario;
 use crate::sim::{self, Begun, Calm, Held, Outcome, RecoveryCheckGranularity, Simulation, Watch};

@@ -2,6 +2,7 @@
 
 pub mod alike;
 mod fault_order;
+pub(super) mod flaws;
 mod forks;
 pub mod instants;
 pub mod pairs;

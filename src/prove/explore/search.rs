@@ -18,7 +18,6 @@ use crate::fault::{FaultEntry, FaultSet};
 use crate::observe::laws;
 use crate::prove::ask::Ask;
 use crate::prove::assess::classify::{HarmClassifier, scenario_limits_time_at_risk};
-use crate::prove::assess::flaws;
 use crate::prove::assess::levels::verdicts_by_fault_count;
 use crate::prove::assess::objective::{describe_objective, held_to};
 use crate::prove::assess::outage::{self, Term};
@@ -26,9 +25,10 @@ use crate::prove::assess::risk::{FailureRate, RiskPlotData, Risks};
 use crate::prove::assess::violations::Violations;
 use crate::prove::assess::weighing::{self, Weighed};
 use crate::prove::checks::{self, Finding};
+use crate::prove::explore::flaws;
 use crate::prove::findings;
 use crate::prove::minimize::counterexample::{self, Counterexample};
-use crate::prove::report::{HeldTo, Proof, QuietDay, Stage};
+use crate::prove::report::{HeldTo, Proof, QuietDay, Stage, count_phrase};
 use crate::prove::review::{AssumptionReview, ProgressAndCancellation};
 use crate::prove::stored::batch::{BatchRunner, Failed, Work, catch_run_failure, none_if_timed_out};
 use crate::scenario::Scenario;
@@ -581,13 +581,5 @@ impl ProofSearch<'_, '_, '_> {
             );
         }
         missing
-    }
-}
-
-pub(in crate::prove) fn count_phrase(n: u32, thing: &str) -> String {
-    match n {
-        0 => format!("no {thing}"),
-        1 => format!("1 {thing}"),
-        n => format!("{n} {thing}s"),
     }
 }

@@ -4,11 +4,11 @@ use std::sync::atomic::AtomicBool;
 
 use super::alike::{Manner, Reach};
 use super::placement::Aimed;
-use super::search::{ENUMERATED_SEED, count_phrase};
+use super::search::ENUMERATED_SEED;
 use crate::prove::ask::Ask;
 use crate::prove::assess::risk::Risks;
 use crate::prove::minimize::counterexample::Counterexample;
-use crate::prove::report::{Scope, Stage};
+use crate::prove::report::{Scope, Stage, count_phrase};
 use crate::prove::stored::batch::{Failed, catch_run_failure};
 use crate::scenario::Scenario;
 use crate::sim::outcome::Verdict;

@@ -2,6 +2,7 @@
 
 use super::operators;
 use super::runbook::ResponsibleRunbookLine;
+use super::wording::PDB_INVARIANT;
 use crate::base::{DynSort, Span};
 use crate::observe::harm::FailureSymptom;
 use crate::observe::laws;
@@ -15,8 +16,6 @@ use crate::world::ids::AppId;
 use crate::world::messages::fact::Fact;
 use crate::world::spec::{Keeper, OnSigterm, RolloutKind, Spread};
 
-/// The name of the invariant that no deletion violates a PodDisruptionBudget.
-pub(super) const PDB_INVARIANT: &str = "budget";
 /// The name of the invariant that components comply with the version skew policy.
 const VERSION_SKEW_INVARIANT: &str = "version-skew";
 

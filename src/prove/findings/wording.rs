@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use super::diagnosis::PDB_INVARIANT;
 use super::{Problem, ProblemSubject};
 use crate::base::Span;
 use crate::base::words::{counted, length, listed};
@@ -14,6 +13,9 @@ use crate::scenario::{ObjectName, Severity};
 use crate::sim::findings::Finding;
 use crate::world::ids::AppId;
 use crate::world::spec::{BudgetRule, Place};
+
+/// The name of the invariant that no deletion violates a PodDisruptionBudget.
+pub(super) const PDB_INVARIANT: &str = "budget";
 
 /// How long the attach-detach controller waits for a volume to be unmounted before it detaches it anyway.
 /// Source: kubernetes `pkg/controller/volume/attachdetach`, `ReconcilerMaxWaitForUnmountDuration`.

@@ -10,9 +10,9 @@ use super::palette::{
     WHITE,
 };
 use crate::prove::compare::{Comparison, Row};
-use crate::report::comparison::compare_content::{self as content, VariantStatus};
-use crate::report::comparison::winner;
 use crate::report::figures::counted;
+use crate::report::sections::compare_content::{self as content, VariantStatus};
+use crate::report::sections::winner;
 
 const CHART_WIDTH_PX: i32 = 1200;
 const SIDE_MARGIN_PX: i32 = 28;

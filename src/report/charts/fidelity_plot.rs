@@ -10,8 +10,8 @@ use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{BLUE, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, PRIMARY_TEXT_COLOR, SKY_BLUE, VERMILLION};
 use crate::fidelity::report::{Family, Figure, Setting, Verdict};
 use crate::fidelity::row::Unit;
+use crate::report::charts::panels::{LABEL_FONT_SIZE_PX, SMALL_FONT_SIZE_PX};
 use crate::report::figures::counted;
-use crate::report::history::panels::{LABEL_FONT_SIZE_PX, SMALL_FONT_SIZE_PX};
 
 const CHART_WIDTH_PX: i32 = 1200;
 /// Left and right edge of the content, in pixels.

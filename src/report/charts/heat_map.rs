@@ -5,7 +5,7 @@ use super::compare_plot::{NOTE_FONT_SIZE_PX, TEXT_FONT_SIZE_PX, TITLE_HEIGHT_PX,
 use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{BLUE, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, PRIMARY_TEXT_COLOR, VERMILLION};
 use crate::prove::compare::Comparison;
-use crate::report::comparison::compare_content::{self as content, VariantStatus};
+use crate::report::sections::compare_content::{self as content, VariantStatus};
 use crate::scenario::grid::Factor;
 
 const CHART_WIDTH_PX: i32 = 1200;

@@ -2,7 +2,7 @@
 
 use super::canvas::{Align, Canvas, text_width};
 use super::palette::{AXIS_LINE_COLOR, PRIMARY_TEXT_COLOR, Rgba};
-use crate::report::history::panels::SMALL_FONT_SIZE_PX;
+use crate::report::charts::panels::SMALL_FONT_SIZE_PX;
 
 /// The shape of a legend entry's colour sample.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

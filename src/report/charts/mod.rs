@@ -2,12 +2,15 @@
 
 pub(super) mod canvas;
 pub mod compare_plot;
+mod fault_marks;
 pub mod fidelity_plot;
 pub mod heat_map;
 mod legend;
 pub mod pairs_plot;
 pub(super) mod palette;
+mod panels;
 pub mod quiet_plot;
 pub mod risk_plot;
+mod rows;
 pub mod sweep_plot;
 pub mod timeline;

@@ -8,9 +8,9 @@ use super::palette::{
     AXIS_LINE_COLOR, BLUE, GRID_LINE_COLOR, MUTED_TEXT_COLOR, PANEL_BACKGROUND_COLOR, PRIMARY_TEXT_COLOR, VERMILLION,
 };
 use crate::prove::compare::{Comparison, Pair};
-use crate::report::comparison::compare_content::confidence_percent_text;
+use crate::report::charts::panels::{LABEL_FONT_SIZE_PX, SMALL_FONT_SIZE_PX};
 use crate::report::figures::{counted, short_length};
-use crate::report::history::panels::{LABEL_FONT_SIZE_PX, SMALL_FONT_SIZE_PX};
+use crate::report::sections::compare_content::confidence_percent_text;
 
 const CHART_WIDTH_PX: i32 = 1200;
 const TOP_MARGIN_PX: i32 = 120;

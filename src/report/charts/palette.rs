@@ -36,22 +36,6 @@ pub(crate) const GRID_LINE_COLOR: Rgba = opaque_rgb(0xe3, 0xe6, 0xea);
 pub(crate) const AXIS_LINE_COLOR: Rgba = opaque_rgb(0xa9, 0xb0, 0xb9);
 pub(crate) const PANEL_BACKGROUND_COLOR: Rgba = opaque_rgb(0xf7, 0xf8, 0xfa);
 
-/// All upgrade phases, in the order of the legend.
-pub(crate) const PHASES_IN_LEGEND_ORDER: [StepPhase; 12] = [
-    StepPhase::Premarked,
-    StepPhase::SurgeWait,
-    StepPhase::Cordoned,
-    StepPhase::Draining,
-    StepPhase::Detaching,
-    StepPhase::Transition,
-    StepPhase::Booting,
-    StepPhase::Joining,
-    StepPhase::Gate,
-    StepPhase::Soak,
-    StepPhase::Rollback,
-    StepPhase::Rebalancing,
-];
-
 /// The colour of an upgrade phase: warm while a node drains, blue while it is replaced, green while it rejoins.
 pub(crate) const fn phase_color(phase: StepPhase) -> Rgba {
     match phase {
@@ -115,6 +99,7 @@ pub(crate) fn version_shade(index: usize, count: usize) -> Rgba {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::report::history::lanes::PHASES_IN_LEGEND_ORDER;
 
     #[test]
     fn each_phase_and_loss_cause_has_a_unique_colour() {

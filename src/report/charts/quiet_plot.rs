@@ -6,8 +6,8 @@ use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{BLUE, PANEL_BACKGROUND_COLOR, PRIMARY_TEXT_COLOR, VERMILLION};
 use crate::prove::Proof;
 use crate::prove::report::QuietDay;
+use crate::report::charts::panels::{LABEL_FONT_SIZE_PX, SMALL_FONT_SIZE_PX};
 use crate::report::figures::length;
-use crate::report::history::panels::{LABEL_FONT_SIZE_PX, SMALL_FONT_SIZE_PX};
 
 const CHART_WIDTH_PX: i32 = 1200;
 const PLOT_LEFT_PX: i32 = 330;

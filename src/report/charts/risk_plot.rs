@@ -8,8 +8,8 @@ use super::palette::{
     BLUE, GRID_LINE_COLOR, MUTED_TEXT_COLOR, PANEL_BACKGROUND_COLOR, PRIMARY_TEXT_COLOR, Rgba, VERMILLION,
 };
 use crate::prove::Proof;
+use crate::report::charts::panels::{LABEL_FONT_SIZE_PX, SMALL_FONT_SIZE_PX};
 use crate::report::figures::clock;
-use crate::report::history::panels::{LABEL_FONT_SIZE_PX, SMALL_FONT_SIZE_PX};
 
 const CHART_WIDTH_PX: i32 = 1200;
 const PLOT_LEFT_PX: i32 = 250;

@@ -10,8 +10,8 @@ use super::palette::{
 use crate::prove::compare::Comparison;
 use crate::prove::report::{Method, Proof, Stage};
 use crate::prove::sweep::Sweep;
+use crate::report::charts::panels::{LABEL_FONT_SIZE_PX, SMALL_FONT_SIZE_PX};
 use crate::report::figures::{about, counted, length};
-use crate::report::history::panels::{LABEL_FONT_SIZE_PX, SMALL_FONT_SIZE_PX};
 use crate::statistics::binomial::clopper_pearson;
 
 const CHART_SIZE_PX: (i32, i32) = (1200, 760);

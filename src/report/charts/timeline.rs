@@ -15,13 +15,13 @@ use super::palette::{
 };
 use crate::base::{DynSort, Version};
 use crate::observe::trace::Trace;
+use crate::report::charts::panels::{self, PanelArea, RequestSeries, SMALL_FONT_SIZE_PX, TimeAxis};
+use crate::report::charts::{fault_marks, rows};
 use crate::report::figures::{clock, clock_with_hours, count, counted};
 use crate::report::finding::title;
 use crate::report::history::api_clients::{self, ClientSeries};
 use crate::report::history::lanes::{LaneKind, TimelineLane, build_timeline_lanes};
-use crate::report::history::panels::{self, PanelArea, RequestSeries, SMALL_FONT_SIZE_PX, TimeAxis};
 use crate::report::history::series::{self, LostRequestBatch, ReadyPodSeries};
-use crate::report::history::{fault_marks, rows};
 use crate::report::sections::phase_timeline::phase_with_meaning;
 use crate::sim::Outcome;
 use crate::sim::outcome::{Requests, Verdict};

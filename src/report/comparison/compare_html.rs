@@ -1,15 +1,14 @@
 //! A comparison as one HTML file, without scripts or external resources.
 
-use super::compare_content::{self as content, MetricTable, VariantStatus};
-use super::winner;
 use crate::prove::compare::Comparison;
 use crate::report::charts::canvas::DrawError;
 use crate::report::charts::compare_plot;
 use crate::report::charts::heat_map::HeatMap;
 use crate::report::figures::counted;
-use crate::report::replay::escape_html;
-use crate::report::sections::caveats;
-use crate::report::terminal::command;
+use crate::report::layout::command;
+use crate::report::safe::escape_html;
+use crate::report::sections::compare_content::{self as content, MetricTable, VariantStatus};
+use crate::report::sections::{caveats, winner};
 use crate::sim::outcome::Verdict;
 
 const REPORT_CSS: &str = include_str!("compare_html.css");

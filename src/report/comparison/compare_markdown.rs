@@ -1,12 +1,11 @@
 //! A comparison in GitHub's Markdown. The charts are links to the files beside it.
 
-use super::compare_content::{self as content, MetricTable, VariantStatus};
-use super::winner;
 use crate::prove::compare::Comparison;
 use crate::report::charts::heat_map::HeatMap;
 use crate::report::formats::markdown::escape_md;
-use crate::report::sections::caveats;
-use crate::report::terminal::command;
+use crate::report::layout::command;
+use crate::report::sections::compare_content::{self as content, MetricTable, VariantStatus};
+use crate::report::sections::{caveats, winner};
 use crate::sim::outcome::Verdict;
 
 pub(crate) fn render_comparison_markdown(comparison: &Comparison) -> String {

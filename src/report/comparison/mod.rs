@@ -1,7 +1,5 @@
-//! The content of a comparison report, and its Markdown and HTML forms.
+//! The file formats of a comparison report, such as Markdown and HTML.
 
-pub(super) mod compare_content;
 pub mod compare_formats;
 mod compare_html;
 mod compare_markdown;
-pub(super) mod winner;

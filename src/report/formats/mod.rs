@@ -63,7 +63,7 @@ pub static CATALOG: &[&Format] = &[
 
 /// Joins a command's words into one shell-quoted line, for [`Origin::command`].
 pub fn reproduce(words: &[String]) -> String {
-    super::terminal::command::shell_quoted_line(words)
+    super::layout::command::shell_quoted_line(words)
 }
 
 /// Looks up a format by name.

@@ -4,11 +4,26 @@ use std::collections::BTreeMap;
 
 use crate::base::{DynSort, Id, Version};
 use crate::observe::trace::Trace;
-use crate::report::charts::palette::PHASES_IN_LEGEND_ORDER;
 use crate::sim::Outcome;
 use crate::world::ids::NodeId;
 use crate::world::messages::fact::{Fact, StepPhase};
 use crate::world::store::NodeReady;
+
+/// All upgrade phases, in the order of the legend.
+pub(crate) const PHASES_IN_LEGEND_ORDER: [StepPhase; 12] = [
+    StepPhase::Premarked,
+    StepPhase::SurgeWait,
+    StepPhase::Cordoned,
+    StepPhase::Draining,
+    StepPhase::Detaching,
+    StepPhase::Transition,
+    StepPhase::Booting,
+    StepPhase::Joining,
+    StepPhase::Gate,
+    StepPhase::Soak,
+    StepPhase::Rollback,
+    StepPhase::Rebalancing,
+];
 
 /// A time interval as (start, end) in seconds.
 pub(crate) type Interval = (f64, f64);

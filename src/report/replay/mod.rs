@@ -9,7 +9,7 @@ mod events;
 mod findings;
 
 use super::charts::timeline;
-use super::safe::escaped;
+use super::safe::escape_html;
 use crate::observe::trace::Trace;
 use crate::sim::Outcome;
 
@@ -42,11 +42,6 @@ fn fill_template(page: &str, parts: &[(&str, String)]) -> String {
         text.push_str(rest);
     }
     text
-}
-
-/// Escapes text for HTML.
-pub(super) fn escape_html(text: &str) -> String {
-    escaped(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
 /// Escapes JSON for embedding in a `<script>` element, so that it cannot open or close a tag.

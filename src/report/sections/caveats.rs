@@ -3,7 +3,7 @@
 
 use crate::import::FACTS_FILE;
 use crate::report::figures::counted;
-use crate::report::terminal::page::Page;
+use crate::report::layout::page::Page;
 use crate::sim::caveats::{Assumption, Caveats, Coverage};
 use crate::sim::outcome::Verdict;
 

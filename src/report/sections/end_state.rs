@@ -1,8 +1,8 @@
 //! The parts of a run's text report on injected faults, the capacity used, and the state after a failure.
 
 use crate::report::figures::{clock, count, counted, length};
+use crate::report::layout::page::Page;
 use crate::report::safe::padded;
-use crate::report::terminal::page::Page;
 use crate::sim::Outcome;
 use crate::sim::outcome::{FiredFault, NodeCount, Upgrade, UpgradeResult};
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use crate::report::figures::{count, counted, listed};
+use crate::report::layout::page::{Page, Tone};
 use crate::report::safe::{columns, escaped};
-use crate::report::terminal::page::{Page, Tone};
 use crate::sim::Outcome;
 use crate::sim::findings::{Finding, Severity};
 

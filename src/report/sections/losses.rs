@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use crate::base::DynSort;
 use crate::report::figures::{count, counted, expected, length};
+use crate::report::layout::page::Page;
 use crate::report::safe::padded;
-use crate::report::terminal::page::Page;
 use crate::sim::Outcome;
 use crate::sim::outcome::Share;
 use crate::world::messages::fact::Loss;

@@ -1,6 +1,7 @@
-//! The sections from which the terminal reports are assembled.
+//! The sections from which the reports are assembled.
 
 pub(super) mod caveats;
+pub(super) mod compare_content;
 pub(super) mod end_state;
 pub(super) mod finding_list;
 pub(super) mod hints;
@@ -10,3 +11,4 @@ pub(super) mod reasons;
 pub(super) mod risk_text;
 pub(super) mod synthetic_probes;
 pub(super) mod versions;
+pub(super) mod winner;

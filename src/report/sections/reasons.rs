@@ -1,7 +1,7 @@
 //! The events that led to a run's worst finding, and the list of violated invariants.
 
 use crate::report::figures::{instant, timed};
-use crate::report::terminal::page::{Page, Tone};
+use crate::report::layout::page::{Page, Tone};
 use crate::sim::Outcome;
 use crate::sim::outcome::Reason;
 

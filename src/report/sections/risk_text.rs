@@ -5,7 +5,7 @@ use crate::prove::Proof;
 use crate::prove::levels::Level;
 use crate::prove::risk::{Chance, FailureRate, Fix, Measure, Risk, Trigger};
 use crate::report::figures::{count, counted, length, listed};
-use crate::report::terminal::page::{Page, Tone};
+use crate::report::layout::page::{Page, Tone};
 use crate::sim::outcome::Verdict;
 
 /// The most flaws (avoidable harm from faults) that are described in full. The other flaws get one line each.

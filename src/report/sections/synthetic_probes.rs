@@ -1,8 +1,8 @@
 //! The PROBES section of a run's text report: the results of synthetic probes.
 
 use crate::report::figures::{count, counted, length};
+use crate::report::layout::page::Page;
 use crate::report::safe::escaped;
-use crate::report::terminal::page::Page;
 use crate::sim::Outcome;
 use crate::sim::outcome::ProbeFigures;
 

@@ -6,8 +6,8 @@ use crate::base::{CollectBTreeMap, Version};
 use crate::observe::trace::Trace;
 use crate::report::figures::{clock, counted};
 use crate::report::finding::versions;
+use crate::report::layout::page::Page;
 use crate::report::safe::padded;
-use crate::report::terminal::page::Page;
 use crate::world::ids::NodeId;
 use crate::world::messages::fact::Fact;
 

@@ -1,11 +1,12 @@
 //! Terminal report of `advise`: the verdict with the changes, the changes by workload, and the remaining problems.
 
-use super::command;
-use super::page::{DEFAULT_TERMINAL_COLUMNS, Page, Tone, clamp_width};
 use super::text::Style;
 use crate::base::words::abbreviated_list;
 use crate::prove::advise::{Advice, Came, Needed};
 use crate::report::figures::{about, count, counted, length};
+use crate::report::layout::command;
+use crate::report::layout::look::DEFAULT_TERMINAL_COLUMNS;
+use crate::report::layout::page::{Page, Tone, clamp_width};
 use crate::report::safe;
 use crate::report::sections::caveats;
 use crate::report::sections::finding_list::{self, FindingListOptions};

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::look::Look;
-use super::page::{Page, Tone};
 use crate::base::DynSort;
 use crate::lab::{Progress, State, StudentProgressRow, builtin};
+use crate::report::layout::look::Look;
+use crate::report::layout::page::{Page, Tone};
 use crate::report::safe::{columns, padded};
 
 /// Width of a student's name, in columns. A longer name gets a line of its own.

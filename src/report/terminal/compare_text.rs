@@ -1,12 +1,12 @@
 //! Terminal report of `compare`: the recommendation, tables of metrics, and an explanation for each variant.
 
-use super::command;
-use super::page::{DEFAULT_TERMINAL_COLUMNS, Page, Tone, clamp_width};
 use crate::prove::compare::Comparison;
-use crate::report::comparison::compare_content::{self as content, MetricTable, VariantStatus};
-use crate::report::comparison::winner;
+use crate::report::layout::command;
+use crate::report::layout::look::DEFAULT_TERMINAL_COLUMNS;
+use crate::report::layout::page::{Page, Tone, clamp_width};
 use crate::report::safe::{self, padded};
-use crate::report::sections::caveats;
+use crate::report::sections::compare_content::{self as content, MetricTable, VariantStatus};
+use crate::report::sections::{caveats, winner};
 use crate::sim::outcome::Verdict;
 
 /// The number of spaces before a table and between its columns.

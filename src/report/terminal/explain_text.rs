@@ -1,10 +1,10 @@
 //! Terminal report of `explain`: causal chains, with each effect below its cause and the source of the modelled
 //! behaviour.
 
-use super::look::Look;
-use super::page::{Page, Tone};
 use crate::prove::explain::Step;
 use crate::report::figures::timed;
+use crate::report::layout::look::Look;
+use crate::report::layout::page::{Page, Tone};
 use crate::sim::Outcome;
 use crate::sim::outcome::Reason;
 

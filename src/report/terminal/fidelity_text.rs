@@ -3,12 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use super::look::Look;
-use super::page::{DEFAULT_TERMINAL_COLUMNS, Page, Tone};
 use crate::base::DynSort;
 use crate::fidelity::report::{Coverage, Family, Fidelity, Figure, PublicCase, Setting, Totals, Verdict};
 use crate::fidelity::row::{Aspect, Unit};
 use crate::report::figures::counted;
+use crate::report::layout::look::{DEFAULT_TERMINAL_COLUMNS, Look};
+use crate::report::layout::page::{Page, Tone};
 use crate::report::safe::{columns, padded};
 
 /// The widths of the table's columns, in characters: metric name, measured values, simulated median and simulated

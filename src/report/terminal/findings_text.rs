@@ -1,7 +1,8 @@
 //! Terminal report of the findings of a scenario's static checks.
 
-use super::page::{DEFAULT_TERMINAL_COLUMNS, Page, clamp_width};
 use crate::prove::checks::Finding;
+use crate::report::layout::look::DEFAULT_TERMINAL_COLUMNS;
+use crate::report::layout::page::{Page, clamp_width};
 
 /// A finding, with the names of the other workloads that have the same finding.
 pub struct Shared<'a> {

@@ -1,9 +1,8 @@
 //! The instructions of a lab, as the README in a student's directory.
 
 use crate::lab::{ANSWERS_FILE, EditablePart, LabDefinition, RUNBOOK_FILE, SCENARIO_FILE};
+use crate::report::layout::look::DEFAULT_TERMINAL_COLUMNS;
 use crate::report::safe::wrapped;
-
-use super::page::DEFAULT_TERMINAL_COLUMNS;
 
 /// Renders everything that a student needs for the lab, in Markdown that also reads well in a terminal.
 pub(crate) fn render_lab_readme(lab: &LabDefinition) -> String {

@@ -2,15 +2,15 @@
 
 use std::path::Path;
 
-use super::command::shell_quoted_line;
 use super::lab_readme::render_lab_readme;
-use super::look::Look;
-use super::page::{Page, Tone};
 use crate::lab::{
     Checked, Grade, Hint, Lab, LabDefinition, LabWithDefects, RUNBOOK_FILE, SCENARIO_FILE, builtin, changes,
     reference_answers_file,
 };
 use crate::report::figures::timed;
+use crate::report::layout::command::shell_quoted_line;
+use crate::report::layout::look::Look;
+use crate::report::layout::page::{Page, Tone};
 
 /// The maximum number of changed keys that `lab check` lists. Deleting one object changes dozens of keys.
 const MAX_LISTED_CHANGED_KEYS: usize = 10;

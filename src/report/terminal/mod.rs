@@ -1,16 +1,13 @@
-//! Text reports for a terminal, and the page layout that they share.
+//! Text reports for a terminal.
 
 pub mod advise_text;
 pub mod class_text;
-pub(super) mod command;
 pub mod compare_text;
 pub mod explain_text;
 pub mod fidelity_text;
 pub mod findings_text;
 pub(crate) mod lab_readme;
 pub mod lab_text;
-pub mod look;
-pub(super) mod page;
 pub mod patch_text;
 pub mod prove_text;
 pub mod rare_text;

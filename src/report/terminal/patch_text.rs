@@ -2,12 +2,12 @@
 
 use serde::Serialize;
 
-use super::look::Look;
-use super::page::{Page, Tone};
 use crate::base::words::abbreviated_list;
 use crate::config::escape::shell_quote;
 use crate::prove::patch::{Patch, Trial, Verified};
 use crate::report::figures::{count, counted};
+use crate::report::layout::look::Look;
+use crate::report::layout::page::{Page, Tone};
 use crate::report::safe::columns;
 use crate::sim::outcome::Verdict;
 

@@ -1,14 +1,16 @@
 //! Terminal report of `prove`: the verdict and its scope, the counterexample, the search and the failure probability.
 
-use super::page::{DEFAULT_TERMINAL_COLUMNS, Page, Tone, clamp_width};
+use super::findings_text;
 use super::text::Style;
-use super::{command, findings_text};
 use crate::prove::Proof;
 use crate::prove::checks::NO_CLIENTS;
 use crate::prove::counterexample::Counterexample;
 use crate::prove::report::{Method, Stage};
 use crate::prove::shortcuts::Shortcuts;
 use crate::report::figures::{count, counted, instant, length, timed};
+use crate::report::layout::command;
+use crate::report::layout::look::DEFAULT_TERMINAL_COLUMNS;
+use crate::report::layout::page::{Page, Tone, clamp_width};
 use crate::report::sections::finding_list::{self, FindingListOptions};
 use crate::report::sections::{caveats, risk_text};
 use crate::sim::outcome::Verdict;

@@ -1,9 +1,9 @@
 //! The terminal report of `rollproof rare`.
 
-use super::look::Look;
-use super::page::{Page, Tone};
 use crate::prove::rare::{Estimator, RareEstimate, RareFound};
 use crate::report::figures::{count, counted};
+use crate::report::layout::look::Look;
+use crate::report::layout::page::{Page, Tone};
 use crate::sim::outcome::Verdict;
 
 /// Renders an estimate without describing its method.

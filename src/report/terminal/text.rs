@@ -1,11 +1,12 @@
 //! Terminal report of a run: the verdict, lost requests and their causes, the course of the upgrade, and next steps.
 
-use super::command;
-use super::page::{DEFAULT_TERMINAL_COLUMNS, Page, Tone, clamp_width};
 use crate::base::DynSort;
 use crate::observe::trace::Trace;
 use crate::report::figures::{clock, counted, instant, length};
 use crate::report::finding::finding;
+use crate::report::layout::command;
+use crate::report::layout::look::DEFAULT_TERMINAL_COLUMNS;
+use crate::report::layout::page::{Page, Tone, clamp_width};
 use crate::report::safe::escaped;
 use crate::report::sections::finding_list::{self, FindingListOptions};
 use crate::report::sections::phase_timeline::{self, PHASE_LETTERS};

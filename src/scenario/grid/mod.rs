@@ -8,10 +8,9 @@ use serde::{Deserialize, Serialize};
 
 use self::factors::{AxisValue, ComparisonAxis};
 use super::load::{MUTUALLY_EXCLUSIVE_KEY_GROUPS, ScenarioSources, validate_and_build_scenario};
-use super::platform::cloud;
 use super::settings::presets;
 use super::upgrade::strategy;
-use super::{Refused, Scenario, infrastructure, more_load, variant};
+use super::{Refused, Scenario, cloud, infrastructure, more_load, variant};
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Override, Place, Problem, SourceId, Sources, Table, Value, ValueKind, code};
 use crate::strategy::runbook::RUNBOOK_COMMANDS_SETTING_KEY;

@@ -1,7 +1,6 @@
 //! `[cluster]`: Kubernetes versions, the control plane, etcd and component latencies.
 
 use super::balancer_records::API_LOAD_BALANCER_PRESETS;
-use super::cloud;
 use super::control_plane_records::{
     API_SERVER_TABLE, CLUSTER_TIMINGS_TABLE, CONTROL_PLANE_TABLE, CONTROLLER_MANAGER_TABLE, ETCD_TABLE,
     ETCD_VERSION_SOURCE,
@@ -12,6 +11,7 @@ use super::pool::{build_machine_spec, build_node_group_spec};
 use super::pool_records::{CLOUD_SETTINGS_TABLE, INSTANCE_PRESETS, NODE_GROUP_PRESETS};
 use crate::base::{Span, Version};
 use crate::config::{Item, Place, Problem, Reader, Table, code};
+use crate::scenario::cloud;
 use crate::scenario::context::ReadContext;
 use crate::scenario::settings::section::{SelectedPreset, TableValues};
 use crate::world::behaviour::NEWEST_MINOR;

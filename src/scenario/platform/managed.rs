@@ -2,11 +2,11 @@
 
 use serde_json::{Value as Json, json};
 
-use super::cloud::{MANAGED_CONTROL_PLANE_KEY, MANAGED_PROVIDERS_BY_NAME};
 use crate::config::{Diagnostics, Item, Place, Problem, ValueKind, code};
+use crate::scenario::cloud::{MANAGED_CONTROL_PLANE_KEY, MANAGED_PROVIDERS_BY_NAME};
 use crate::scenario::upgrade::strategy::Chosen;
+use crate::strategy::entry::ManagedProvider;
 use crate::strategy::machinery::{Groups, Stage, Step};
-use crate::strategy::managed::ManagedProvider;
 use crate::world::spec::ControlPlaneSpec;
 
 /// The value of `cluster.control_plane.managed`, and its location.

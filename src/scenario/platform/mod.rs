@@ -1,7 +1,6 @@
 //! The tables that describe the cluster: its control plane, node pools and cloud provider.
 
 pub(super) mod balancer_records;
-pub(super) mod cloud;
 pub(super) mod cluster;
 pub(super) mod control_plane_records;
 pub(super) mod layout;

@@ -1,10 +1,10 @@
 //! `[[node_pool]]`: pools of worker nodes.
 
-use super::cloud::Cloud;
 use super::layout::ParsedNodeGroup;
 use super::pool_records::{INSTANCE_PRESETS, NODE_GROUP_PRESETS, NODE_POOL_TABLE};
 use crate::base::{Id, Span};
 use crate::config::{Diagnostics, Item, Place, Problem, code};
+use crate::scenario::cloud::Cloud;
 use crate::scenario::context::{ReadContext, toml_string_literal};
 use crate::scenario::settings::section::{SelectedPreset, TableValues};
 use crate::scenario::upgrade::pool_strategy::{self, ParsedPoolStrategy};

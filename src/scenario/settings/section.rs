@@ -1,8 +1,7 @@
 //! Definitions and parsed values of scenario tables: regular settings, optional settings and presets.
 
 use crate::config::{Diagnostics, Entry, Item, Place, Problem, Reader, Table, Values, code, nearest, resolved};
-use crate::scenario::context::ReadContext;
-use crate::scenario::platform::cloud::PresetNameAndSource;
+use crate::scenario::cloud::PresetNameAndSource;
 
 /// The definition of a scenario table's settings.
 #[derive(Debug)]
@@ -249,13 +248,4 @@ pub(crate) fn find_name_index_or_report<'n>(
         problems.report(Problem::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
     }
     found
-}
-
-impl ReadContext<'_> {
-    /// Records a preset if it came from the cloud provider's defaults instead of from the scenario.
-    pub(crate) fn record_default_preset(&mut self, preset_kind: &str, preset: &SelectedPreset) {
-        if self.cloud.is_some() && preset.is_default() {
-            self.presets.insert(format!("`{}` {preset_kind}", preset.preset));
-        }
-    }
 }

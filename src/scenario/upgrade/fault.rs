@@ -45,7 +45,7 @@ pub(crate) struct ParsedFaults {
 
 impl ParsedFaults {
     /// Inserts `faults` before the scenario's other faults, so that their indices do not depend on those.
-    pub(super) fn prepend(&mut self, faults: Vec<FaultSpec>) {
+    pub(crate) fn prepend(&mut self, faults: Vec<FaultSpec>) {
         self.progress_triggers.iter_mut().for_each(|(index, _)| *index += faults.len());
         self.specs.splice(..0, faults);
     }
@@ -92,7 +92,7 @@ pub(crate) fn read_faults(ctx: &mut ReadContext<'_>, item: &Item<'_>, cluster: F
 
 /// Reads one `[[fault]]` table. Returns a fault per target, and the percentage of the upgrade at which they fire, if
 /// any.
-pub(super) fn read_fault(
+pub(crate) fn read_fault(
     ctx: &mut ReadContext<'_>,
     mut reader: Reader<'_>,
     cluster: FaultTargetCluster<'_>,

@@ -6,6 +6,4 @@ pub(super) mod intermediate_versions;
 pub(super) mod objective;
 pub(super) mod pool_strategy;
 pub(super) mod probe;
-pub(super) mod runbook;
-pub(super) mod skew;
 pub(super) mod strategy;

@@ -9,6 +9,7 @@ use crate::config::{
 };
 use crate::scenario::context::{ReadContext, toml_string_literal};
 use crate::scenario::custom_definitions::Own;
+use crate::scenario::infrastructure::preserve_kops_and_managed_settings;
 use crate::scenario::platform::pool::ParsedPool;
 use crate::strategy::catalog::{CATALOG, StrategyEntry};
 use crate::strategy::checks::setting_checks::check_settings;
@@ -143,9 +144,9 @@ pub(crate) fn replace_scenario_strategy(
 ) {
     let argument = format!("strategy.name={}", toml_string_literal(name));
     let Some(change) = Override::parse(&argument, "--strategy", sources, problems) else { return };
-    let old = crate::scenario::platform::cloud::strategy_name(root).map(str::to_owned);
+    let old = crate::scenario::cloud::strategy_name(root).map(str::to_owned);
     if let Some(old) = old.as_deref().filter(|_| name == RUNBOOK_STRATEGY.entry.name) {
-        super::runbook::preserve_kops_and_managed_settings(root, old, custom_catalog);
+        preserve_kops_and_managed_settings(root, old, custom_catalog);
     }
     super::pool_strategy::adapt_pools_to_new_strategy(root, old.as_deref(), name, problems);
     if let (Ok(entry), Some(ValueKind::Table(table))) =

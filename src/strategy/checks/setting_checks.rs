@@ -4,7 +4,6 @@
 
 use crate::base::{IntOrPercent, Span};
 use crate::config::{Place, Problem, Severity, Values, code};
-use crate::strategy::machinery::is_zero;
 
 /// The most nodes that EKS updates at once. Source: EKS API reference, NodegroupUpdateConfig.
 const EKS_MAX_UNAVAILABLE: u32 = 100;
@@ -153,4 +152,9 @@ fn check_schedule_duration(values: &Values) -> Option<SettingProblem> {
     let key = by_time.or(by_amount).filter(|_| values.span("duration").is_zero())?;
     let help = "set `duration` to how long the scheduled budget is active each day";
     Some(SettingProblem::warning(key, format!("`{key}` has no effect without a `duration`"), help))
+}
+
+/// Whether `amount` is 0 or 0%.
+pub const fn is_zero(amount: IntOrPercent) -> bool {
+    matches!(amount, IntOrPercent::Int(0) | IntOrPercent::Percent(0))
 }

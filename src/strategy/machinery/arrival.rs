@@ -189,3 +189,21 @@ impl Machine {
         }
     }
 }
+
+/// Returns the terminated instances of `pool` (`None` for the control plane) whose replacements have not been launched
+/// yet.
+pub(super) fn instances_awaiting_replacement<'a>(
+    pool: Option<PoolId>,
+    cluster_view: &'a Reported<'_>,
+) -> impl Iterator<Item = NodeId> + 'a {
+    let later = move |node: NodeId, slot: u32| {
+        cluster_view
+            .instance_index
+            .instances_in_slot(slot)
+            .any(|other| other > node && cluster_view.instance(other).pool == pool)
+    };
+    let gone = cluster_view
+        .instances()
+        .filter(move |(_, machine)| !machine.running && !machine.detached && machine.pool == pool);
+    gone.filter(move |(node, machine)| !later(*node, machine.slot)).map(|(node, _)| node)
+}

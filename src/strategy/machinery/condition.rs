@@ -1,7 +1,6 @@
 //! The conditions that a health check (`Gate`) evaluates, and the messages for unmet ones.
 
-use super::arrival::{Group, Machine, Standing};
-use super::select::instances_awaiting_replacement;
+use super::arrival::{Group, Machine, Standing, instances_awaiting_replacement};
 use crate::base::Id;
 use crate::strategy::checks::pdb_checks::unsatisfiable_pdb_error;
 use crate::strategy::checks::validation::{RelevantInstanceGroups, first_validation_failure};

@@ -5,7 +5,7 @@ use super::plan::*;
 use crate::base::{IntOrPercent, Span};
 use crate::config::Values;
 use crate::strategy::drain::{Attempts, DrainSettings};
-use crate::strategy::manual::shell::typed_drain;
+use crate::strategy::shell::typed_drain;
 use crate::world::messages::disturbance::MasterProcess;
 use crate::world::messages::fact::StepPhase;
 

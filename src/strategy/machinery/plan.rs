@@ -8,6 +8,7 @@
 
 use super::condition::Condition;
 use crate::base::{IntOrPercent, Span, Version};
+pub use crate::strategy::actor::Window;
 use crate::strategy::drain::DrainSettings;
 use crate::world::messages::disturbance::MasterProcess;
 use crate::world::messages::fact::StepPhase;
@@ -23,20 +24,6 @@ pub struct Plan {
     pub stages: Vec<Stage>,
     /// The maintenance window in which node upgrades may start. `None` means any time.
     pub window: Option<Window>,
-}
-
-/// A recurring maintenance window in which a group's or a node's upgrade may start. A node upgrade in progress always
-/// finishes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Window {
-    /// When the window first opens, measured from the start of the simulation.
-    pub opens: Span,
-    /// How long the window stays open.
-    pub lasts: Span,
-    /// Interval between openings. Must be longer than `lasts`.
-    pub every: Span,
-    /// Whether a node group whose upgrade has started continues after the window closes.
-    pub finishes: bool,
 }
 
 /// One stage of a plan: a set of node groups that are upgraded in the same way.

@@ -1,12 +1,12 @@
 //! Selects the nodes to upgrade and detects what an interrupted run of the same plan left behind. Upgrade tools keep no
 //! state between runs, so this is inferred from the cluster: an old version, a cordoned node or a surplus instance.
 
-use super::arrival::Group;
+use super::arrival::{Group, instances_awaiting_replacement};
 use super::order::sort_for_upgrade;
 use super::plan::{Select, Stage, Step};
 use crate::base::Time;
 use crate::strategy::turn::Turn;
-use crate::world::ids::{NodeId, PoolId};
+use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
 use crate::world::messages::reported::{Instance, Reported};
 
@@ -96,24 +96,6 @@ pub(super) fn surplus_instance_count(group: Group, cluster_view: &Reported<'_>) 
     };
     (group.machines(cluster_view).count() + instances_awaiting_replacement(pool, cluster_view).count())
         .saturating_sub(size as usize)
-}
-
-/// Returns the terminated instances of `pool` (`None` for the control plane) whose replacements have not been launched
-/// yet.
-pub(super) fn instances_awaiting_replacement<'a>(
-    pool: Option<PoolId>,
-    cluster_view: &'a Reported<'_>,
-) -> impl Iterator<Item = NodeId> + 'a {
-    let later = move |node: NodeId, slot: u32| {
-        cluster_view
-            .instance_index
-            .instances_in_slot(slot)
-            .any(|other| other > node && cluster_view.instance(other).pool == pool)
-    };
-    let gone = cluster_view
-        .instances()
-        .filter(move |(_, machine)| !machine.running && !machine.detached && machine.pool == pool);
-    gone.filter(move |(node, machine)| !later(*node, machine.slot)).map(|(node, _)| node)
 }
 
 /// Returns the unused surge nodes of an interrupted run: for each group, the newest instances at the target version, up

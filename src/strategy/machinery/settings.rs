@@ -1,8 +1,9 @@
 //! Settings shared by many strategies, and helpers that read them.
 
-use super::plan::Window;
-use crate::base::{IntOrPercent, Span};
+use crate::base::Span;
 use crate::config::{Kind, Setting, Values};
+use crate::strategy::actor::Window;
+pub use crate::strategy::checks::setting_checks::is_zero;
 
 /// Setting type for a timeout or delay: zero to one week.
 pub const SPAN: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(7 * 24 * 60) };
@@ -48,11 +49,6 @@ pub const fn window_lasts(key: &'static str, source: &'static str) -> Setting {
 pub fn daily_window(values: &Values, opens: &str, lasts: &str, finishes: bool) -> Option<Window> {
     let lasts = unless_zero(values, lasts)?;
     Some(Window { opens: values.span(opens), lasts, every: Span::mins(24 * 60), finishes })
-}
-
-/// Whether `amount` is 0 or 0%.
-pub const fn is_zero(amount: IntOrPercent) -> bool {
-    matches!(amount, IntOrPercent::Int(0) | IntOrPercent::Percent(0))
 }
 
 /// Reads the duration setting `key`, returning `None` if it is zero.

@@ -1,13 +1,13 @@
 //! Deliberately unsafe strategies that show the cost of skipping drains, replacing many nodes at once or bypassing
 //! PodDisruptionBudgets.
 
-use super::shell::{DELETE_EMPTYDIR_DATA, DRAIN_FORCE_FLAG_SETTING, typed_drain};
 use crate::base::Span;
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, Target};
 use crate::strategy::machinery::parts::{SCRIPT_LOOKS, drain_within, node_ready, replaced, replaced_masters};
 use crate::strategy::machinery::*;
+use crate::strategy::shell::{DELETE_EMPTYDIR_DATA, DRAIN_FORCE_FLAG_SETTING, typed_drain};
 use crate::strategy::start::START;
 use crate::world::messages::disturbance::MasterProcess;
 

@@ -3,16 +3,16 @@
 //! Source: kubernetes/kubectl `pkg/cmd/drain/drain.go` (`RunDrain`). All named nodes are cordoned first, then drained
 //! one at a time. The first failure ends the command, and the remaining nodes stay cordoned.
 
-use super::shell::{
-    COMMAND_STARTUP_TIME_SETTING, CommandStartupDelay, DELETE_EMPTYDIR_DATA, DRAIN_FORCE_FLAG_SETTING,
-    DRAIN_METHOD_SETTING, EVICTION_RETRY_OVERHEAD_SETTING, delay_if_drain_is_scripted, typed_drain,
-};
 use crate::base::Span;
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::engine::Dist;
 use crate::strategy::actor::{Actor, NotYet, Orders, Wait};
 use crate::strategy::drain::{Drain, DrainSettings, Drained, GONE_POLL};
 use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::shell::{
+    COMMAND_STARTUP_TIME_SETTING, CommandStartupDelay, DELETE_EMPTYDIR_DATA, DRAIN_FORCE_FLAG_SETTING,
+    DRAIN_METHOD_SETTING, EVICTION_RETRY_OVERHEAD_SETTING, delay_if_drain_is_scripted, typed_drain,
+};
 use crate::strategy::start::{START, waits_for};
 use crate::strategy::turn::{OrderNumbers, Turn};
 use crate::world::ids::NodeId;

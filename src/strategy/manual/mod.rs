@@ -7,4 +7,3 @@ pub mod none;
 pub mod own_plan;
 pub mod rollout_restart;
 pub mod second_pool;
-pub(super) mod shell;

@@ -1,6 +1,5 @@
 //! Manual worker upgrades, either blue-green or canary, after the control-plane nodes have been replaced one at a time.
 
-use super::shell::{DELETE_EMPTYDIR_DATA, DRAIN_FORCE_FLAG_SETTING};
 use crate::base::IntOrPercent;
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::entry::{StrategyEntry, Target};
@@ -8,6 +7,7 @@ use crate::strategy::machinery::parts::{
     SCRIPT_LOOKS, blue_green, kubectl_drain_step, node_ready, replaced_masters, surge_first,
 };
 use crate::strategy::machinery::*;
+use crate::strategy::shell::{DELETE_EMPTYDIR_DATA, DRAIN_FORCE_FLAG_SETTING};
 use crate::strategy::start::START;
 
 /// The `blue-green-manual` strategy: moves pods to a complete second node pool.

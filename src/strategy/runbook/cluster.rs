@@ -2,12 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::context::CommandContext;
 use crate::base::{Id, Version};
-use crate::world::ids::{AppId, MasterId, NodeId, PodId};
+use crate::world::ids::{MasterId, NodeId};
 use crate::world::messages::disturbance::MasterProcess;
 use crate::world::messages::reported::Reported;
-use crate::world::spec::Keeper;
 
 /// The namespace of a command without `-n`, and of a workload that was not imported.
 pub(super) const DEFAULT_NAMESPACE: &str = "default";
@@ -82,38 +80,4 @@ pub(super) fn oldest_api_server_version(cluster_view: &Reported<'_>) -> Version 
     let versions = control_plane_nodes(cluster_view)
         .map(|(_, master)| cluster_view.static_pod(master, MasterProcess::ApiServer).version);
     versions.min().unwrap_or(cluster_view.spec.control_plane.from)
-}
-
-impl<'c, 'a, 'r> CommandContext<'c, 'a, 'r> {
-    pub(super) fn node_name(&self, node: NodeId) -> &'r str {
-        node_name(node, self.actor_context.seen)
-    }
-
-    pub(super) fn namespace_of(&self, app: AppId) -> &'c str {
-        let namespace = self.config.workloads.get(app.index()).and_then(|workload| workload.namespace.as_deref());
-        namespace.unwrap_or(DEFAULT_NAMESPACE)
-    }
-
-    pub(super) fn workload_name(&self, app: AppId) -> String {
-        let named = self.config.workloads.get(app.index()).map(|workload| &workload.name);
-        named.unwrap_or(&self.actor_context.seen.spec.apps[app].name).clone()
-    }
-
-    pub(super) fn workload_of(&self, pod: PodId) -> AppId {
-        self.actor_context.seen.store().pods().app(pod)
-    }
-
-    /// Returns a pod's name: its workload's name plus a number. A single pod without a controller has no number.
-    pub(super) fn pod_name(&self, pod: PodId) -> String {
-        let (seen, app) = (self.actor_context.seen, self.workload_of(pod));
-        let workload = &seen.spec.apps[app];
-        let label = seen.store().pod_label(pod, seen.spec);
-        let is_single = workload.keeper == Keeper::Nobody && workload.replicas == 1;
-        self.workload_name(app) + if is_single { "" } else { &label[workload.name.len()..] }
-    }
-
-    /// A pod's name as `NAMESPACE/NAME`.
-    pub(super) fn qualified_pod_name(&self, pod: PodId) -> String {
-        format!("{}/{}", self.namespace_of(self.workload_of(pod)), self.pod_name(pod))
-    }
 }

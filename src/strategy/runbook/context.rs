@@ -4,17 +4,18 @@ use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::sync::Arc;
 
-use super::cluster::{NodeNameIndex, WorkloadName};
+use super::cluster::{DEFAULT_NAMESPACE, NodeNameIndex, WorkloadName, node_name};
 use super::syntax::Runbook;
 use super::tools::{KopsState, NodePackages, SavedSnapshot};
-use crate::base::{IntOrPercent, Span, Time};
+use crate::base::{Id, IntOrPercent, Span, Time};
 use crate::engine::Dist;
 use crate::strategy::actor::{NotYet, Poll};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::turn::Turn;
-use crate::world::ids::NodeId;
+use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::fact::{StepPhase, Unit};
 use crate::world::messages::reported::Sight;
+use crate::world::spec::Keeper;
 use crate::world::store::ApiError;
 
 /// The most output that is kept of one command, in bytes. That is about a thousand lines.
@@ -221,6 +222,40 @@ impl CommandContext<'_, '_, '_> {
             self.actor_context.blocked(reason);
         }
         waits
+    }
+}
+
+impl<'c, 'a, 'r> CommandContext<'c, 'a, 'r> {
+    pub(super) fn node_name(&self, node: NodeId) -> &'r str {
+        node_name(node, self.actor_context.seen)
+    }
+
+    pub(super) fn namespace_of(&self, app: AppId) -> &'c str {
+        let namespace = self.config.workloads.get(app.index()).and_then(|workload| workload.namespace.as_deref());
+        namespace.unwrap_or(DEFAULT_NAMESPACE)
+    }
+
+    pub(super) fn workload_name(&self, app: AppId) -> String {
+        let named = self.config.workloads.get(app.index()).map(|workload| &workload.name);
+        named.unwrap_or(&self.actor_context.seen.spec.apps[app].name).clone()
+    }
+
+    pub(super) fn workload_of(&self, pod: PodId) -> AppId {
+        self.actor_context.seen.store().pods().app(pod)
+    }
+
+    /// Returns a pod's name: its workload's name plus a number. A single pod without a controller has no number.
+    pub(super) fn pod_name(&self, pod: PodId) -> String {
+        let (seen, app) = (self.actor_context.seen, self.workload_of(pod));
+        let workload = &seen.spec.apps[app];
+        let label = seen.store().pod_label(pod, seen.spec);
+        let is_single = workload.keeper == Keeper::Nobody && workload.replicas == 1;
+        self.workload_name(app) + if is_single { "" } else { &label[workload.name.len()..] }
+    }
+
+    /// A pod's name as `NAMESPACE/NAME`.
+    pub(super) fn qualified_pod_name(&self, pod: PodId) -> String {
+        format!("{}/{}", self.namespace_of(self.workload_of(pod)), self.pod_name(pod))
     }
 }
 

@@ -17,8 +17,8 @@ pub(crate) use syntax::{FaultCommand, MAX_RUNBOOK_BYTES, Runbook, Step, statemen
 
 use super::entry::{StrategyEntry, Target};
 use super::machinery::setting;
-use super::manual::shell::COMMAND_STARTUP_TIME_SETTING;
 use super::self_hosted::kubeadm::{IMAGE_PULL_TIME_SETTING, PACKAGE_INSTALL_TIME_SETTING};
+use super::shell::COMMAND_STARTUP_TIME_SETTING;
 use super::start::START;
 use crate::config::{Entry, Kind, Setting};
 

@@ -2,8 +2,9 @@
 
 use super::backends::Backends;
 use super::even_shares::{EndpointPeriods, TrafficSplit};
-use super::groups::{ClientGroup, SimulationMode};
+use super::groups::ClientGroup;
 use super::interval_outcomes::InFlightInterval;
+use super::mode::SimulationMode;
 use super::target_classes::EntryTarget;
 use crate::base::{IdSet, Time};
 use crate::world::ids::{AppId, NodeId, PodId};

@@ -3,22 +3,13 @@
 //! A refused attempt takes no time, and an unanswered one takes the load balancer's connect timeout. The request is
 //! lost if the client times out first. Requests sent on an established connection cannot be retried on another target.
 
-use super::connect_outcomes::ConnectOutcomes;
+use super::connect_outcomes::{ConnectFailureProbabilities, ConnectOutcomes};
 use super::groups::ClientGroup;
 use super::interruptions::InFlightOutcome;
 use super::time_at_risk::LossRisk;
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::Loss;
 use crate::world::spec::{Connections, Place};
-
-/// The probabilities with which a load balancer target fails a new connection.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub(super) struct ConnectFailureProbabilities {
-    /// Probability that the connection is refused.
-    refused: f64,
-    /// Probability that the connection times out.
-    timed_out: f64,
-}
 
 impl ConnectFailureProbabilities {
     /// Computes a target's failure probabilities. `loss_fractions` and `target_fraction` are both fractions of all

@@ -4,7 +4,6 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use super::backends::{Backends, ConnectResponse};
-use super::balancer_retries::ConnectFailureProbabilities;
 use super::routing_tables::RoutingTables;
 use super::target_classes::{EntryTarget, ForwardingClassSnapshot, NodeForwarding};
 use super::time_at_risk::{LossRisk, risk_sort_key};
@@ -30,6 +29,15 @@ impl ConnectionPath {
             Target::Pod(pod) => self.via.is_none() && self.pod == pod,
         }
     }
+}
+
+/// The probabilities with which a load balancer target fails a new connection.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(super) struct ConnectFailureProbabilities {
+    /// Probability that the connection is refused.
+    pub(super) refused: f64,
+    /// Probability that the connection times out.
+    pub(super) timed_out: f64,
 }
 
 /// The probabilities of each outcome of a new connection. They sum to 1.

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use super::backends::{Backends, ConnectResponse};
 use super::busy_connections::BusyConnectionDistribution;
 use super::connect_outcomes::{ConnectOutcomes, ConnectionPath};
-use super::mru_pool::CheckoutResult;
 use super::time_at_risk::LossRisk;
 use crate::engine::Draw;
 use crate::world::ids::PodId;
@@ -53,6 +52,17 @@ pub(super) struct RequestCount {
     pub(super) sent: u64,
     /// The expected value of `sent`.
     pub(super) expected: f64,
+}
+
+/// The result of asking the connection pool for a connection, for an individually simulated request.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum CheckoutResult {
+    /// The request gets a connection on this path.
+    Acquired(ConnectionPath),
+    /// The request fails for this reason.
+    Failed(LossRisk),
+    /// The new connection is black-holed, so the request waits for another connection to become idle.
+    WaitsForIdle(LossRisk),
 }
 
 /// The outcome of requests that found their pooled connection missing or unhealthy.

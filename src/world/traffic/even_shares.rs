@@ -8,8 +8,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::backends::{Backends, ConnectResponse};
-use super::groups::{Client, ClientGroup, ClientLocation, RequestShare, SimulationMode};
+use super::groups::{Client, ClientGroup, ClientLocation};
 use super::interval_outcomes::InFlightInterval;
+use super::mode::SimulationMode;
+use super::request_shares::RequestShare;
 use super::routing_tables::{EndpointView, RoutingTables};
 use super::target_classes::EntryTarget;
 use crate::base::Time;

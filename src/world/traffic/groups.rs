@@ -16,13 +16,13 @@ use super::conntrack::StaleConntrack;
 use super::even_shares::{EndpointSet, TrafficSplit};
 use super::interval_outcomes::{InFlightInterval, RequestBatch};
 use super::ledger::Ledger;
-use super::mode::simulation_mode;
+use super::mode::{SimulationMode, simulation_mode};
 use super::outcome_totals::{ClientOutcomes, OutcomeTotals};
 use super::proxy_tier::ProxyTier;
 use super::routing_tables::RoutingTables;
 use super::service_time::ServiceTimes;
 use super::single_requests::SingleRequests;
-use super::target_classes::{EntryTarget, ForwardingClassSnapshot};
+use super::target_classes::ForwardingClassSnapshot;
 use super::time_at_risk::{LossRisk, TimeAtRisk};
 use crate::base::{Name, Rate, Span, Time};
 use crate::engine::Timer;
@@ -92,17 +92,6 @@ pub(super) struct ClientGroup {
     dns_or_conntrack_timer: Timer,
 }
 
-/// How a client group's requests are simulated.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum SimulationMode {
-    /// Requests are counted per time interval, without an event for each request.
-    Aggregated,
-    /// Each request is simulated individually, with its own events.
-    PerRequest,
-    /// Requests are simulated as long-lived streams.
-    Streams,
-}
-
 /// Where a client runs: on a node, in a pod or outside the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum ClientLocation {
@@ -129,23 +118,6 @@ pub(super) struct Client {
     /// The group's total of sent requests when this client's pool was last updated. Used while the pool is
     /// reconnecting.
     sent_at_last_pool_update: (u64, f64),
-}
-
-/// The fraction of a client group's answered requests that goes to a pod, optionally through a load balancer target.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct RequestShare {
-    pub(super) via: EntryTarget,
-    /// The ingress controller or frontend pod that these requests pass through, if any.
-    pub(super) proxy_pod: Option<PodId>,
-    pub(super) pod: PodId,
-    pub(super) fraction: f64,
-}
-
-impl RequestShare {
-    /// Whether these requests go to or through the pod.
-    pub(super) fn goes_through(&self, pod: PodId) -> bool {
-        self.pod == pod || self.proxy_pod == Some(pod)
-    }
 }
 
 impl ClientLocation {

@@ -5,10 +5,11 @@
 
 use super::backends::Backends;
 use super::even_shares::TrafficSplit;
-use super::groups::{ClientGroup, ClientLocation, SimulationMode};
+use super::groups::{ClientGroup, ClientLocation};
 use super::interval_outcomes::{InFlightInterval, RequestBatch};
 use super::ledger::{Latency, Ledger};
 use super::load_balancers::ViaTargetFilter;
+use super::mode::SimulationMode;
 use super::service_time::{ServiceTime, ServiceTimes};
 use super::time_at_risk::LossRisk;
 use crate::base::{Span, Time};

@@ -1,9 +1,19 @@
 //! Chooses whether a client group's requests are counted per interval or simulated individually.
 
-use super::groups::SimulationMode;
 use super::service_time::{longest_modeled_duration, service_time_dist};
 use crate::world::ids::AppId;
 use crate::world::spec::{Connections, GroupSpec, Settling, Spec};
+
+/// How a client group's requests are simulated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum SimulationMode {
+    /// Requests are counted per time interval, without an event for each request.
+    Aggregated,
+    /// Each request is simulated individually, with its own events.
+    PerRequest,
+    /// Requests are simulated as long-lived streams.
+    Streams,
+}
 
 /// Whether the workload's concurrency limit can ever be reached, assuming that all in-flight requests go to one pod. A
 /// limit that is never reached needs no queue simulation.

@@ -13,7 +13,7 @@ use super::backends::{Backends, ConnectResponse};
 use super::busy_connections::BusyConnectionDistribution;
 use super::connect_outcomes::{ConnectOutcomes, ConnectionPath};
 use super::connections::{
-    ConnectAttempts, ConnectionHealth, ConnectionPool, OpenConnections, PoolLosses, RequestCount,
+    CheckoutResult, ConnectAttempts, ConnectionHealth, ConnectionPool, OpenConnections, PoolLosses, RequestCount,
     attribute_failed_attempts,
 };
 use super::time_at_risk::LossRisk;
@@ -27,17 +27,6 @@ const MAX_NEW_CONNECTION_BATCHES: u64 = 32;
 /// Maximum number of pool entries kept in order of use. Less recently used entries are merged with others on the same
 /// path.
 const MAX_MRU_ORDERED_POOL_ENTRIES: usize = 256;
-
-/// The result of asking the connection pool for a connection, for an individually simulated request.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum CheckoutResult {
-    /// The request gets a connection on this path.
-    Acquired(ConnectionPath),
-    /// The request fails for this reason.
-    Failed(LossRisk),
-    /// The new connection is black-holed, so the request waits for another connection to become idle.
-    WaitsForIdle(LossRisk),
-}
 
 impl ConnectionPool {
     /// Returns each group of connections with the fraction of requests that it carries, most recently used first.

@@ -7,8 +7,9 @@ use std::sync::Arc;
 
 use super::backends::{Backends, ConnectResponse};
 use super::connections::ConnectionHealth;
-use super::groups::{Client, ClientLocation, RequestShare, SimulationMode};
-use super::request_shares::{PackedRequestShare, RequestShareMultiset};
+use super::groups::{Client, ClientLocation};
+use super::mode::SimulationMode;
+use super::request_shares::{PackedRequestShare, RequestShare, RequestShareMultiset};
 use super::target_classes::EntryTarget;
 use super::time_at_risk::{LossRisk, risk_sort_key};
 use crate::base::Time;

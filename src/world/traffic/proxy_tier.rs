@@ -6,8 +6,9 @@
 
 use super::backends::{Backends, ConnectResponse};
 use super::connect_outcomes::{ConnectOutcomes, ConnectionPath};
-use super::groups::{Client, RequestShare};
+use super::groups::Client;
 use super::interruptions::{InFlightOutcome, Interruption, RequestStage};
+use super::request_shares::RequestShare;
 use super::routing_tables::{EndpointView, RoutingTables};
 use super::time_at_risk::LossRisk;
 use crate::base::Span;

@@ -2,9 +2,25 @@
 
 use std::sync::Arc;
 
-use super::groups::RequestShare;
 use super::target_classes::{ClassId, EntryTarget};
 use crate::world::ids::{NodeId, PodId};
+
+/// The fraction of a client group's answered requests that goes to a pod, optionally through a load balancer target.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct RequestShare {
+    pub(super) via: EntryTarget,
+    /// The ingress controller or frontend pod that these requests pass through, if any.
+    pub(super) proxy_pod: Option<PodId>,
+    pub(super) pod: PodId,
+    pub(super) fraction: f64,
+}
+
+impl RequestShare {
+    /// Whether these requests go to or through the pod.
+    pub(super) fn goes_through(&self, pod: PodId) -> bool {
+        self.pod == pod || self.proxy_pod == Some(pod)
+    }
+}
 
 /// The fraction of one client's requests that goes to a pod, optionally through a load balancer target. Packed into one
 /// integer that sorts by target, then pod, then fraction.

@@ -1,9 +1,9 @@
 //! Detects the cloud provider that implements a cluster's load balancers.
 
 use crate::import::objects::Object;
+use crate::import::objects::kinds::{AKS_CLUSTER_TF_TYPE, EKS_NODE_GROUP_TF_TYPE, GKE_CLUSTER_TF_TYPE};
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::output::tables::{Origin, Sourced};
-use crate::import::sources::terraform::{AKS_CLUSTER_TF_TYPE, EKS_NODE_GROUP_TF_TYPE, GKE_CLUSTER_TF_TYPE};
 use crate::import::syntax::tree::YamlRef;
 
 /// A cloud provider whose load balancers have presets.

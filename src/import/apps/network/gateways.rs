@@ -11,9 +11,8 @@ use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::profiles::network::{DataPlane, GatewayController, NetworkRole};
 use crate::import::profiles::{Profile, Profiles};
-use crate::import::sources::read::Document;
 use crate::import::syntax::parse;
-use crate::import::syntax::tree::{YamlNode, YamlRef, YamlValue};
+use crate::import::syntax::tree::{Document, YamlNode, YamlRef, YamlValue};
 
 const GATEWAY_API_GROUP: &str = "gateway.networking.k8s.io";
 /// The kinds that a Gateway controller creates only if the Gateway's parameters configure them.

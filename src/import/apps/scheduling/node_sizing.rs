@@ -2,10 +2,9 @@
 
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::cluster::NodePool;
+use crate::import::cluster::instance_types::TYPICAL_NODE_MILLICORES_AND_MIB;
 use crate::import::output::tables::Sourced;
 
-/// The allocatable millicores and MiB of a typical node with 4 cores and 16 GiB.
-pub(crate) const TYPICAL_NODE_MILLICORES_AND_MIB: (u32, u32) = (3_900, 14_000);
 /// The zone count of an assumed node pool, and the minimum of an estimated node count. An estimate for a regional
 /// cluster.
 pub(crate) const ASSUMED_POOL_ZONE_COUNT: u32 = 3;

@@ -5,12 +5,10 @@ use crate::config::taint::{Taint, Toleration};
 use crate::import::apps::scheduling::inventory::NodeInventory;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::kinds::Kind;
+use crate::import::objects::selector::{NODE_AFFINITY_TERMS_PATH, node_selector_terms};
 use crate::import::output::gaps::{Gap, UnsimulatedPart};
 use crate::import::output::tables::{toml_array, toml_string};
 use crate::import::syntax::tree::YamlRef;
-
-const NODE_AFFINITY_TERMS_PATH: &str =
-    "affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms";
 
 /// Sets the workload's `node_selector`, `tolerations` and `preempts` scenario keys from its pod spec.
 pub(crate) fn add_placement_keys(app: &mut App<'_>, inventory: &NodeInventory) {
@@ -31,22 +29,6 @@ pub(crate) fn add_placement_keys(app: &mut App<'_>, inventory: &NodeInventory) {
     if let Some(at) = app.pod_spec.field("preemptionPolicy").filter(|at| at.text() == Some("Never")) {
         app.table.add_from_input("preempts", false, at.location());
     }
-}
-
-/// Combines `nodeSelector` and required node affinity into selectors of which a node must match one. Empty if every
-/// node matches.
-pub(crate) fn node_selector_terms(pod: YamlRef<'_>) -> Vec<Selector> {
-    let labels = Selector::from_label_map(pod.field("nodeSelector"));
-    let term = |term: YamlRef<'_>| {
-        let mut selector = labels.clone();
-        selector.add_match_expressions(term.items_at("matchExpressions").chain(term.items_at("matchFields")));
-        selector
-    };
-    let mut terms: Vec<Selector> = pod.items_at(NODE_AFFINITY_TERMS_PATH).map(term).collect();
-    if terms.is_empty() && !labels.is_empty() {
-        terms.push(labels);
-    }
-    terms
 }
 
 /// Returns a workload's node selector terms, without the node name that the DaemonSet controller adds to each live pod.

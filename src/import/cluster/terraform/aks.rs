@@ -4,8 +4,8 @@ use std::ops::RangeInclusive;
 
 use super::{NodePoolReader, PoolSize, Resource};
 use crate::import::cluster::subnets::{AZURE_CNI_MAX_PODS, AddressRange, AddressesPerNode, NodeGroupSubnet};
-use crate::import::cluster::{Cluster, NodePool, Taint, UpgradeTool, toml_int_or_percent};
-use crate::import::output::tables::{Origin, Sourced, TomlLine, toml_string};
+use crate::import::cluster::{Cluster, NodePool, Taint, UpgradeTool};
+use crate::import::output::tables::{Origin, Sourced, TomlLine, toml_int_or_percent, toml_string};
 use crate::import::syntax::tree::YamlRef;
 
 const AKS_UPGRADE_STRATEGY_NAME: &str = "aks-rolling";

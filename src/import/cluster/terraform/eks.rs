@@ -2,8 +2,8 @@
 
 use super::{NodePoolReader, PoolSize, Resource};
 use crate::import::cluster::upgrade_tools::EKS_AUTO_STRATEGY_NAME;
-use crate::import::cluster::{Cluster, NodePool, UpgradeTool, toml_int_or_percent};
-use crate::import::output::tables::toml_string;
+use crate::import::cluster::{Cluster, NodePool, UpgradeTool};
+use crate::import::output::tables::{toml_int_or_percent, toml_string};
 use crate::import::syntax::tree::YamlRef;
 
 pub(super) fn read_managed_cluster(cluster: &mut Cluster, resource: Resource<'_>) {

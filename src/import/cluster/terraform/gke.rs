@@ -3,8 +3,8 @@
 use super::{NodePoolReader, PoolSize, Resource};
 use crate::import::cluster::subnets::{AddressRange, AddressesPerNode, NodeGroupSubnet};
 use crate::import::cluster::upgrade_tools::toml_duration;
-use crate::import::cluster::{Cluster, NodePool, UpgradeTool, toml_int_or_percent};
-use crate::import::output::tables::{Sourced, toml_string};
+use crate::import::cluster::{Cluster, NodePool, UpgradeTool};
+use crate::import::output::tables::{Sourced, toml_int_or_percent, toml_string};
 use crate::import::syntax::tree::YamlRef;
 
 /// The number of zones in which a regional GKE cluster has nodes by default.

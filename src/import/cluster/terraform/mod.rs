@@ -9,13 +9,12 @@ mod gke;
 use super::upgrade_tools::strategy_of_largest_pool;
 use super::{Cluster, NodePool, Taint, UpgradeTool, to_owned_pairs};
 use crate::import::objects::Object;
-use crate::import::objects::kinds::Kind;
+use crate::import::objects::kinds::{
+    AKS_CLUSTER_TF_TYPE, AKS_NODE_POOL_TF_TYPE, EKS_CLUSTER_TF_TYPE, EKS_NODE_GROUP_TF_TYPE, GKE_CLUSTER_TF_TYPE,
+    GKE_NODE_POOL_TF_TYPE, Kind,
+};
 use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::{Sourced, UnsupportedField};
-use crate::import::sources::terraform::{
-    AKS_CLUSTER_TF_TYPE, AKS_NODE_POOL_TF_TYPE, EKS_CLUSTER_TF_TYPE, EKS_NODE_GROUP_TF_TYPE, GKE_CLUSTER_TF_TYPE,
-    GKE_NODE_POOL_TF_TYPE,
-};
 use crate::import::syntax::tree::YamlRef;
 use crate::import::syntax::versions::parse_version_and_has_patch;
 

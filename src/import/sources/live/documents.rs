@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::import::sources::read::{Document, Files};
+use crate::import::sources::read::Files;
 use crate::import::syntax::parse::parse_manifest_file;
-use crate::import::syntax::tree::{YamlNode, YamlRef, YamlValue};
+use crate::import::syntax::tree::{Document, YamlNode, YamlRef, YamlValue};
 
 /// The file name prefix of live objects in locations, as in `<cluster>/Deployment/shop/web:12`. The line number is that
 /// of `kubectl get deployment web -n shop -o json`.

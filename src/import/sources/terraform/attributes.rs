@@ -2,7 +2,7 @@
 //!
 //! Source: the resource documentation of the Terraform providers `aws`, `google` and `azurerm`.
 
-use super::{
+use crate::import::objects::kinds::{
     AKS_CLUSTER_TF_TYPE, AKS_NODE_POOL_TF_TYPE, EKS_CLUSTER_TF_TYPE, EKS_NODE_GROUP_TF_TYPE, GKE_CLUSTER_TF_TYPE,
     GKE_NODE_POOL_TF_TYPE,
 };

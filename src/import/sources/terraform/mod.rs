@@ -12,17 +12,9 @@ mod show;
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use super::read::{Document, Files};
+use super::read::Files;
 use crate::import::message::{Message, code};
-
-/// The API group of the documents that stand for Terraform resources. Their `kind` is the resource type.
-pub(crate) const TERRAFORM_PSEUDO_API_GROUP: &str = "terraform-show";
-pub(crate) const EKS_CLUSTER_TF_TYPE: &str = "aws_eks_cluster";
-pub(crate) const EKS_NODE_GROUP_TF_TYPE: &str = "aws_eks_node_group";
-pub(crate) const GKE_CLUSTER_TF_TYPE: &str = "google_container_cluster";
-pub(crate) const GKE_NODE_POOL_TF_TYPE: &str = "google_container_node_pool";
-pub(crate) const AKS_CLUSTER_TF_TYPE: &str = "azurerm_kubernetes_cluster";
-pub(crate) const AKS_NODE_POOL_TF_TYPE: &str = "azurerm_kubernetes_cluster_node_pool";
+use crate::import::syntax::tree::Document;
 
 /// Endings of the resource types that describe a cluster or its nodes, such as `aws_eks_cluster`.
 const CLUSTER_RESOURCE_SUFFIXES: [&str; 12] = [

@@ -15,10 +15,10 @@ use super::attributes::{
     SUBNET_ATTRIBUTES,
 };
 use super::sensitive::{MaskedJson, SensitiveStrings};
-use super::{GKE_CLUSTER_TF_TYPE, TERRAFORM_PSEUDO_API_GROUP};
 use crate::base::CollectBTreeMap;
 use crate::config::code as config_code;
 use crate::import::message::{Message, code};
+use crate::import::objects::kinds::{GKE_CLUSTER_TF_TYPE, TERRAFORM_PSEUDO_API_GROUP};
 use crate::import::syntax::tree::{YamlNode, YamlValue};
 
 /// The node pool that GKE creates with a cluster.

@@ -3,7 +3,7 @@
 use super::ScriptSettings;
 use crate::base::{Id, Span, Time};
 use crate::strategy::actor::{NotYet, Poll};
-use crate::strategy::manual::shell::CommandStartupDelay;
+use crate::strategy::shell::CommandStartupDelay;
 use crate::strategy::turn::Turn;
 use crate::world::ids::{MasterId, NodeId};
 use crate::world::messages::command::{Command, NodeProcess};

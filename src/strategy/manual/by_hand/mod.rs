@@ -7,16 +7,16 @@
 mod control_plane;
 mod worker;
 
-use super::shell::{
-    COMMAND_STARTUP_TIME_SETTING, DELETE_EMPTYDIR_DATA, DRAIN_FORCE_FLAG_SETTING, DRAIN_METHOD_SETTING,
-    EVICTION_RETRY_OVERHEAD_SETTING, delay_if_drain_is_scripted, typed_drain,
-};
 use crate::base::{DynSort, Span};
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::engine::Dist;
 use crate::strategy::actor::{Actor, Orders, Wait};
 use crate::strategy::drain::{DrainSettings, GONE_POLL};
 use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::shell::{
+    COMMAND_STARTUP_TIME_SETTING, DELETE_EMPTYDIR_DATA, DRAIN_FORCE_FLAG_SETTING, DRAIN_METHOD_SETTING,
+    EVICTION_RETRY_OVERHEAD_SETTING, delay_if_drain_is_scripted, typed_drain,
+};
 use crate::strategy::start::{START, waits_for};
 use crate::strategy::turn::{OrderNumbers, Turn};
 use crate::world::messages::command::Answer;

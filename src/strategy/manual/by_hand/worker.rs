@@ -4,7 +4,7 @@ use super::ScriptSettings;
 use crate::base::{Span, Time};
 use crate::strategy::actor::{NotYet, Poll};
 use crate::strategy::drain::Drain;
-use crate::strategy::manual::shell::CommandStartupDelay;
+use crate::strategy::shell::CommandStartupDelay;
 use crate::strategy::turn::Turn;
 use crate::world::ids::NodeId;
 use crate::world::messages::command::{Command, NodeProcess};

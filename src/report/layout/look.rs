@@ -1,6 +1,7 @@
 //! Terminal settings for text reports: colour and width.
 
-use super::page::DEFAULT_TERMINAL_COLUMNS;
+/// The default line width, used when the terminal's width is unknown.
+pub(crate) const DEFAULT_TERMINAL_COLUMNS: usize = 80;
 
 /// The colour setting and width of a terminal. A `bool` converts to 80 columns with (`true`) or without (`false`)
 /// colour.

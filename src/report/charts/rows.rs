@@ -1,12 +1,10 @@
 //! Draws the timeline's lanes: one row for each node, or one area chart for each node pool if there are too many nodes.
 
-use super::lanes::{Interval, TimelineLane};
 use super::panels::{PanelArea, SMALL_FONT_SIZE_PX, TimeAxis, draw_labels};
 use crate::base::Version;
 use crate::report::charts::canvas::{Align, Canvas, text_width, truncate_to};
-use crate::report::charts::palette::{
-    self, AXIS_LINE_COLOR, MUTED_TEXT_COLOR, PHASES_IN_LEGEND_ORDER, PRIMARY_TEXT_COLOR, WHITE,
-};
+use crate::report::charts::palette::{self, AXIS_LINE_COLOR, MUTED_TEXT_COLOR, PRIMARY_TEXT_COLOR, WHITE};
+use crate::report::history::lanes::{Interval, PHASES_IN_LEGEND_ORDER, TimelineLane};
 use crate::world::messages::fact::StepPhase;
 
 pub(crate) const MIN_ROW_HEIGHT_PX: i32 = 16;

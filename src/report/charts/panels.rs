@@ -1,15 +1,15 @@
 //! The timeline panels below the node lanes: etcd failure tolerance, API availability and clients, ready pods, and
 //! requests.
 
-use super::api_clients::ClientSeries;
-use super::series::{ApiHealth, LostRequestBatch, ReadyPodSeries, StepSeries};
 use crate::base::DynSort;
 use crate::report::charts::canvas::{Align, Canvas};
 use crate::report::charts::palette::{
     self, AXIS_LINE_COLOR, BLUE, GREEN, MUTED_TEXT_COLOR, ORANGE, PRIMARY_TEXT_COLOR, SKY_BLUE, VERMILLION,
 };
 use crate::report::figures::{count, length};
+use crate::report::history::api_clients::ClientSeries;
 use crate::report::history::lanes::Interval;
+use crate::report::history::series::{ApiHealth, LostRequestBatch, ReadyPodSeries, StepSeries};
 use crate::world::messages::fact::Loss;
 
 pub(crate) const LABEL_FONT_SIZE_PX: i32 = 14;

@@ -1,5 +1,7 @@
 //! Validation across tables: size limits and inconsistent settings.
 
+mod skew;
+
 use std::collections::BTreeSet;
 
 use super::platform::cluster::ClusterSourceLocations;
@@ -37,7 +39,7 @@ pub(super) fn run_cross_table_checks(check_input: &ValidationInput<'_, '_>, prob
     check_size_limits(check_input, problems);
     check_etcd_member_count(check_input, problems);
     check_target_version(check_input, problems);
-    super::upgrade::skew::check_kubelet_skew(check_input, problems);
+    skew::check_kubelet_skew(check_input, problems);
     check_control_plane_surge(check_input, problems);
     check_strategy_settings(check_input, problems);
     ControlPlaneHosting::check_plan_matches_hosting(

@@ -8,19 +8,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::path::Path;
 
-use clap::builder::{BoolishValueParser, TypedValueParser};
+use clap::builder::TypedValueParser;
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, CommandFactory, FromArgMatches};
 
-use super::{Args, Command, ScenarioArgs};
+use super::args::{Args, Command, KUBE_CONTEXT_ENV_VAR, SET_OPTION_ENV_VAR, ScenarioArgs, switch_parser};
 use crate::cli::input::plan::input_is_scenario;
-
-/// The environment variable that supplies `--set` overrides.
-pub(super) const SET_OPTION_ENV_VAR: &str = "ROLLPROOF_SET";
-
-/// The environment variable that sets `--context`.
-pub(super) const KUBE_CONTEXT_ENV_VAR: &str = "ROLLPROOF_CONTEXT";
 
 /// Pairs of argument ids: the first argument's environment variable is ignored when the second argument is on the
 /// command line.
@@ -49,11 +43,6 @@ pub(crate) struct UsageError {
     pub(crate) error: clap::Error,
     /// The `ROLLPROOF_*` environment variables in use, if the command line is valid without them.
     pub(crate) env_vars_in_use: Vec<String>,
-}
-
-/// Value parser for an on/off option, whose variable may be `1`, `true`, `yes`, `on` or their opposites.
-pub(super) fn switch_parser() -> BoolishValueParser {
-    BoolishValueParser::new()
 }
 
 /// Parses the arguments and environment of this process.

@@ -8,8 +8,8 @@ use std::path::Path;
 use rollproof::report::safe::{escaped, wrapped};
 use rollproof::scenario::shipped;
 
-use super::plan::ScenarioSource;
 use crate::cli::commands::catalogue::{ListEntry, format_entries};
+use crate::cli::input::plan::ScenarioSource;
 
 /// One entry for each top-level scenario, and one for each subdirectory of scenarios.
 pub(crate) fn list_entries(columns: usize) -> Vec<ListEntry> {

@@ -7,9 +7,6 @@ use anstyle::{AnsiColor, Style as Ink};
 use super::look::Look;
 use crate::report::safe::{broken, columns, escaped, wrapped};
 
-/// The default line width, used when the terminal's width is unknown.
-pub(crate) const DEFAULT_TERMINAL_COLUMNS: usize = 80;
-
 /// Clamps a terminal's width: longer lines are hard to read, and tables do not fit in shorter ones.
 pub(crate) fn clamp_width(columns: usize) -> usize {
     columns.clamp(60, 130)

@@ -10,10 +10,10 @@ use rollproof::prove::patch::{Patch, Verified};
 use rollproof::report::patch_text::Procedure;
 use rollproof::scenario::Scenario;
 
-use super::files::OutputDir;
 use crate::cli::args::ScenarioArgs;
 use crate::cli::exit::{Failure, search_error_to_failure};
 use crate::cli::input::plan::{ImportedManifests, ScenarioSource};
+use crate::cli::storage::files::OutputDir;
 
 /// If applying a patch takes more kubectl commands than this, the command that runs the patch's script is printed
 /// instead.

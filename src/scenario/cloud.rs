@@ -1,7 +1,7 @@
 //! The cloud provider that a strategy implies, and its default instances, node groups and load balancers.
 
 use crate::config::{Table, ValueKind};
-use crate::strategy::managed::ManagedProvider;
+use crate::strategy::entry::ManagedProvider;
 use crate::strategy::runbook::{KOPS_RELEASE_SETTING_KEY, RUNBOOK_STRATEGY};
 
 /// The key in `[cluster.control_plane]` that names the provider.

@@ -2,28 +2,23 @@
 
 use std::sync::Arc;
 
-use super::fault::{self, FaultTargetCluster};
-use super::strategy;
+use super::context::{toml_key, toml_string};
+use super::upgrade::fault::{self, FaultTargetCluster};
+use super::upgrade::strategy;
 use crate::config::printed::printed_value;
 use crate::config::{
-    Diagnostics, Key, Override, Place, Problem, Reader, SourceId, Sources, Table, TextSpan, Value, ValueKind, code,
+    Diagnostics, Override, Place, Problem, Reader, SourceId, Sources, Table, TextSpan, Value, ValueKind, code,
 };
 use crate::fault::FaultSpec;
 use crate::scenario::context::ReadContext;
 use crate::scenario::load::{ScenarioSources, validate_and_build_scenario};
-use crate::scenario::platform::cloud;
 use crate::scenario::read_tables::ScenarioParts;
-use crate::scenario::{Own, Refused, Scenario, assumed, infrastructure};
+use crate::scenario::{Own, Refused, Scenario};
 use crate::strategy::Actor;
 use crate::strategy::runbook::{
-    FaultCommand, KOPS_RELEASE_SETTING_KEY, KOPS_SPEC_SETTING_KEYS, RUNBOOK_COMMANDS_SETTING_KEY,
-    RUNBOOK_FILE_SETTING_KEY, RUNBOOK_STRATEGY, Runbook, RunbookRun, WorkloadName,
+    FaultCommand, RUNBOOK_COMMANDS_SETTING_KEY, RUNBOOK_FILE_SETTING_KEY, RUNBOOK_STRATEGY, Runbook, RunbookRun,
+    WorkloadName,
 };
-
-/// The settings of the kOps strategies that a runbook keeps, in the order of [`KOPS_SPEC_SETTING_KEYS`].
-const KOPS_STRATEGY_KEYS: [&str; 2] = ["max_surge", "max_unavailable"];
-/// The strategy that an import assumes if its input names no provider and no upgrade tool.
-const IMPORT_FALLBACK_STRATEGY_NAME: &str = "eks-managed";
 
 /// A runbook's text, and its file name in reports.
 #[derive(Clone, Debug)]
@@ -49,14 +44,6 @@ impl RunbookFile {
             Override::from_keys(&[&toml_key("strategy", Place::Nowhere), &toml_key(name, Place::Nowhere)], value)
         })
     }
-}
-
-fn toml_key(name: &str, place: Place) -> Key {
-    Key { name: name.to_owned(), place }
-}
-
-fn toml_string(text: &str, place: Place) -> Value {
-    Value { kind: ValueKind::String(text.to_owned()), place }
 }
 
 impl Scenario {
@@ -106,36 +93,6 @@ impl Scenario {
             self.object_names.iter().map(|it| WorkloadName { namespace: it.namespace.clone(), name: it.name.clone() });
         Some(Box::new(RunbookRun::new(&self.strategy.values, runbook, names.collect())))
     }
-}
-
-/// Before a runbook replaces the strategy `old_strategy`, stores in the scenario what that strategy implies about the
-/// cluster: that kOps created it, or that a provider manages its control plane.
-pub(super) fn preserve_kops_and_managed_settings(root: &mut Table, old_strategy: &str, custom_catalog: &Own) {
-    let is_guess = old_strategy == IMPORT_FALLBACK_STRATEGY_NAME
-        && assumed::is_strategy_assumed(root)
-        && !has_explicit_node_list(root);
-    if !is_guess && custom_catalog.find_strategy(old_strategy).is_ok_and(|strategy| strategy.hides_etcd) {
-        infrastructure::set_managed_provider_if_unset(root, old_strategy);
-    }
-    let is_kops = old_strategy != RUNBOOK_STRATEGY.entry.name && cloud::uses_kops_strategy(root);
-    if let Some(Value { kind: ValueKind::Table(table), .. }) = root.get_mut("strategy").filter(|_| is_kops) {
-        for (key, _) in &mut table.entries {
-            if let Some(index) = KOPS_STRATEGY_KEYS.iter().position(|name| *name == key.name) {
-                KOPS_SPEC_SETTING_KEYS[index].clone_into(&mut key.name);
-            }
-        }
-        if table.get(KOPS_RELEASE_SETTING_KEY).is_none() {
-            table
-                .entries
-                .push((toml_key(KOPS_RELEASE_SETTING_KEY, Place::Nowhere), toml_string(old_strategy, Place::Nowhere)));
-        }
-    }
-}
-
-/// Whether a node pool lists its real nodes.
-fn has_explicit_node_list(root: &Table) -> bool {
-    let Some(Value { kind: ValueKind::Array(pools), .. }) = root.get("node_pool") else { return false };
-    pools.iter().any(|pool| matches!(&pool.kind, ValueKind::Table(pool) if pool.get("nodes").is_some()))
 }
 
 /// Parses the scenario's runbook, if it has one, and adds its `fault` commands to the scenario's faults. Its text is

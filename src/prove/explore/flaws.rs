@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
 
-use super::objective::held_to;
-use super::risk::{Fix, Measure, Risk};
 use crate::fault::FaultEntry;
 use crate::observe::harm::Downtime;
 use crate::observe::laws;
 use crate::prove::ask::Ask;
+use crate::prove::assess::objective::held_to;
+use crate::prove::assess::risk::{Fix, Measure, Risk};
 use crate::prove::explore::screening::FaultSampleScreening;
 use crate::prove::explore::search::{self, AnalysisDepth};
 use crate::prove::findings::{Problem, ProblemSubject, diagnose};

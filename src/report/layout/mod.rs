@@ -1,0 +1,5 @@
+//! Lays out text for a terminal: width, colour, wrapped paragraphs and quoted command lines.
+
+pub(super) mod command;
+pub mod look;
+pub(super) mod page;
