@@ -6,6 +6,7 @@
 //! [`Entry`], its reader, JSON Schema and manual are all derived from that declaration.
 
 mod cascading;
+pub(crate) mod constructors;
 pub mod diagnostic;
 mod encoding;
 pub mod escape;

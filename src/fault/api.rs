@@ -1,7 +1,7 @@
 //! Faults of the API servers, their load balancer and their network paths.
 
 use super::entry::{FaultEntry, FaultSet, Lasting, Strike};
-use super::process::{STOP_SIGNAL_SETTINGS, process_stop_fault};
+use super::process::{STATIC_POD_RESTART_TIME, STOP_SIGNAL_SETTINGS, process_stop_fault};
 use super::target::{Aim, Victim};
 use crate::base::Span;
 use crate::config::{Entry, Kind, Setting, Values};
@@ -20,11 +20,7 @@ pub(super) static API_SERVER_CRASH: FaultEntry = FaultEntry {
     },
     set: FaultSet::Core,
     aim: Aim::Master,
-    lasting: Some(Lasting {
-        default: Span::secs(2),
-        source: "kubernetes pkg/kubelet/kuberuntime: no back-off after the first crash, so the time is the kubelet's \
-                 next check (1 s) plus the container's startup",
-    }),
+    lasting: Some(STATIC_POD_RESTART_TIME),
     strike: api_server_crash_fault,
 };
 

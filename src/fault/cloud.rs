@@ -33,10 +33,7 @@ pub(super) static QUOTA_REFUSED: FaultEntry = FaultEntry {
 
 fn quota_refusal_fault(_: &Values, victim: Victim) -> Option<Strike> {
     let Victim::Account = victim else { return None };
-    Some(Strike {
-        disturbance: Disturbance::Cloud(CloudDisturbance::Trouble(Trouble::Quota)),
-        repair: Some(Disturbance::Cloud(CloudDisturbance::Mends(Trouble::Quota))),
-    })
+    Some(launch_failure_strike(Trouble::Quota))
 }
 
 /// The fault in which a zone has no capacity for new instances.
@@ -66,10 +63,7 @@ pub(super) static ZONE_CAPACITY_SHORTAGE: FaultEntry = FaultEntry {
 
 fn zone_capacity_shortage_fault(_: &Values, victim: Victim) -> Option<Strike> {
     let Victim::Zone(zone) = victim else { return None };
-    Some(Strike {
-        disturbance: Disturbance::Cloud(CloudDisturbance::Trouble(Trouble::Zone(zone))),
-        repair: Some(Disturbance::Cloud(CloudDisturbance::Mends(Trouble::Zone(zone)))),
-    })
+    Some(launch_failure_strike(Trouble::Zone(zone)))
 }
 
 /// The fault in which a node group's new instances terminate immediately after launch.
@@ -96,10 +90,7 @@ pub(super) static PROVISIONING_FAILURE: FaultEntry = FaultEntry {
 
 fn provisioning_failure_fault(_: &Values, victim: Victim) -> Option<Strike> {
     let Victim::Group(pool) = victim else { return None };
-    Some(Strike {
-        disturbance: Disturbance::Cloud(CloudDisturbance::Trouble(Trouble::Group(pool))),
-        repair: Some(Disturbance::Cloud(CloudDisturbance::Mends(Trouble::Group(pool)))),
-    })
+    Some(launch_failure_strike(Trouble::Group(pool)))
 }
 
 /// The fault in which a node group's new instances never become Ready nodes.
@@ -216,4 +207,11 @@ fn zone_partition_fault(_: &Values, victim: Victim) -> Option<Strike> {
         disturbance: Disturbance::ZoneLinked { zone, linked: false },
         repair: Some(Disturbance::ZoneLinked { zone, linked: true }),
     })
+}
+
+fn launch_failure_strike(trouble: Trouble) -> Strike {
+    Strike {
+        disturbance: Disturbance::Cloud(CloudDisturbance::Trouble(trouble)),
+        repair: Some(Disturbance::Cloud(CloudDisturbance::Mends(trouble))),
+    }
 }

@@ -1,7 +1,7 @@
 //! Faults of the leader-elected components: kube-controller-manager and kube-scheduler.
 
 use super::entry::{FaultEntry, FaultSet, Lasting, Strike};
-use super::process::{STOP_SIGNAL_SETTINGS, process_stop_fault};
+use super::process::{STATIC_POD_RESTART_TIME, STOP_SIGNAL_SETTINGS, process_stop_fault};
 use super::target::{Aim, Victim};
 use crate::base::Span;
 use crate::config::{Entry, Kind, Setting, Values};
@@ -23,11 +23,7 @@ pub(super) static CONTROLLER_MANAGER_CRASH: FaultEntry = FaultEntry {
     },
     set: FaultSet::Core,
     aim: Aim::Master,
-    lasting: Some(Lasting {
-        default: Span::secs(2),
-        source: "kubernetes pkg/kubelet/kuberuntime: no back-off after the first crash, so the time is the kubelet's \
-                 next check (1 s) plus the container's startup",
-    }),
+    lasting: Some(STATIC_POD_RESTART_TIME),
     strike: controller_manager_crash_fault,
 };
 
@@ -48,11 +44,7 @@ pub(super) static SCHEDULER_CRASH: FaultEntry = FaultEntry {
     },
     set: FaultSet::Independent,
     aim: Aim::Master,
-    lasting: Some(Lasting {
-        default: Span::secs(2),
-        source: "kubernetes pkg/kubelet/kuberuntime: no back-off after the first crash, so the time is the kubelet's \
-                 next check (1 s) plus the container's startup",
-    }),
+    lasting: Some(STATIC_POD_RESTART_TIME),
     strike: scheduler_crash_fault,
 };
 

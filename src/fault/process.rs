@@ -1,7 +1,8 @@
 //! Code shared by the faults that stop and restart a control-plane process.
 
-use super::entry::Strike;
+use super::entry::{Lasting, Strike};
 use super::target::Victim;
+use crate::base::Span;
 use crate::config::{Kind, Setting, Values};
 use crate::world::messages::disturbance::{Disturbance, MasterProcess, Signal};
 
@@ -14,6 +15,13 @@ pub(super) static STOP_SIGNAL_SETTINGS: [Setting; 1] = [Setting {
     unit: "",
     source: "rollproof's choice: the default signal is SIGKILL, because a crash allows no graceful shutdown",
 }];
+
+/// How long a crashed control-plane process stays down by default.
+pub(super) const STATIC_POD_RESTART_TIME: Lasting = Lasting {
+    default: Span::secs(2),
+    source: "kubernetes pkg/kubelet/kuberuntime: no back-off after the first crash, so the time is the kubelet's \
+             next check (1 s) plus the container's startup",
+};
 
 /// Builds a fault that stops `process` on the victim node with the configured signal, and restarts it on recovery.
 pub(super) fn process_stop_fault(values: &Values, victim: Victim, process: MasterProcess) -> Option<Strike> {

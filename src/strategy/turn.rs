@@ -119,6 +119,15 @@ impl<'a, 'r> Turn<'a, 'r> {
     pub fn end(&mut self, unit: Unit, phase: StepPhase) {
         self.orders.end(unit, phase);
     }
+    /// Records that `unit` leaves its `current` phase and enters the `next` one, even if both are the same.
+    pub(crate) fn change_phase(&mut self, unit: Unit, current: &mut Option<StepPhase>, next: Option<StepPhase>) {
+        if let Some(left) = std::mem::replace(current, next) {
+            self.end(unit, left);
+        }
+        if let Some(phase) = next {
+            self.begin(unit, phase);
+        }
+    }
     /// Wakes the upgrade tool or controller no later than `at`. [`Time::NEVER`] has no effect.
     pub fn until(&mut self, at: Time) {
         if at < Time::NEVER {

@@ -12,7 +12,7 @@ use super::workload::apis;
 use super::workload::app::ParsedApp;
 use crate::base::IntOrPercent;
 use crate::config::{Diagnostics, Place, Problem, Table, ValueKind, code};
-use crate::strategy::checks::setting_checks::check_settings;
+use crate::strategy::checks::setting_checks::{check_settings, is_zero};
 use crate::strategy::{Target, cluster_api_refuses};
 use crate::world::spec::{BudgetRule, ClusterLayout, Keeper, Spec, Spread, WorkloadKind};
 
@@ -191,8 +191,7 @@ fn check_workload_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
         problems.report(Problem::warning(code::VALUE, message, place));
     }
     // Source: kubernetes pkg/apis/apps/validation, ValidateRollingUpdateDeployment.
-    let zero = |bound| matches!(bound, IntOrPercent::Int(0) | IntOrPercent::Percent(0));
-    let (surge, unavailable) = (zero(spec.rollout.max_surge), zero(spec.rollout.max_unavailable));
+    let (surge, unavailable) = (is_zero(spec.rollout.max_surge), is_zero(spec.rollout.max_unavailable));
     if surge && unavailable && !spec.is_stateful() {
         let message = format!("`{}.rollout`: max_surge and max_unavailable cannot both be 0", app.table_header);
         problems.report(Problem::error(code::VALUE, message, app.place));
@@ -272,7 +271,7 @@ fn check_kind_specific_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
             format!("`{}.replicas` has no effect: a DaemonSet runs one pod on each eligible node", app.table_header);
         problems.report(Problem::warning(code::VALUE, message, place));
     }
-    if spec.host_port && !matches!(spec.rollout.max_surge, IntOrPercent::Int(0) | IntOrPercent::Percent(0)) {
+    if spec.host_port && !is_zero(spec.rollout.max_surge) {
         let message = format!(
             "DaemonSet `{}` uses both max_surge and a hostPort: a new pod can never start, because the old pod still \
              holds the port",

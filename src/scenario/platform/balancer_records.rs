@@ -1,10 +1,10 @@
 //! Presets for how clients reach the API servers: a load balancer, DNS records or a virtual IP.
 
-use crate::config::{Kind, Setting};
-use crate::scenario::settings::record::{
-    bool_setting, count_setting, distribution_setting, duration_setting, estimate, nonzero_duration_setting,
-    settings_table_entry, unitless_setting,
+use crate::config::constructors::{
+    bool_setting, count_setting, distribution_setting, duration_setting, estimate, nonzero_duration_setting, setting,
+    settings_table_entry,
 };
+use crate::config::{Kind, Setting};
 use crate::scenario::settings::section::{PresetCatalog, TableDefinition};
 
 /// Defaults, with their sources, for how a load balancer retries a connection that a target refuses or ignores.
@@ -104,7 +104,7 @@ const fn api_load_balancer_settings(defaults: &ApiBalancerDefaults) -> [Setting;
     let [next_tries, connect_timeout] = retry_settings(&defaults.retry);
     let [propagation, deregistration, lease] = propagation_delay_settings(defaults);
     [
-        unitless_setting(
+        setting(
             "balance",
             Kind::Choice(&["random", "round-robin", "held", "preferred"]),
             defaults.algorithm,
@@ -113,7 +113,7 @@ const fn api_load_balancer_settings(defaults: &ApiBalancerDefaults) -> [Setting;
              takes the IP back.",
             defaults.algorithm_source,
         ),
-        unitless_setting(
+        setting(
             "check",
             Kind::Choice(&["tcp", "healthz", "readyz"]),
             defaults.health_check,
@@ -156,7 +156,7 @@ const fn api_load_balancer_settings(defaults: &ApiBalancerDefaults) -> [Setting;
         propagation,
         deregistration,
         lease,
-        unitless_setting(
+        setting(
             "on_down",
             Kind::Choice(&["keep", "cut"]),
             defaults.on_unhealthy,

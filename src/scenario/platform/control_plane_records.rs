@@ -1,11 +1,11 @@
 //! Setting definitions for `[cluster.control_plane]`, `[cluster.etcd]` and `[cluster.timings]`.
 
 use crate::base::Span;
-use crate::config::{Entry, Kind, Resource, Setting};
-use crate::scenario::settings::record::{
+use crate::config::constructors::{
     NODE_CAPACITY_MISSING_UNIT_THRESHOLD, bool_setting, count_setting, distribution_setting, duration_setting,
-    estimate, nonzero_duration_setting, resource_setting, settings_table_entry, unitless_setting,
+    estimate, nonzero_duration_setting, resource_setting, setting, settings_table_entry,
 };
+use crate::config::{Entry, Kind, Resource, Setting};
 use crate::scenario::settings::section::{OptionalSetting, TableDefinition};
 use crate::world::spec::CONTROLLER_LIMIT_MAX;
 
@@ -66,7 +66,7 @@ static CONTROL_PLANE_SETTINGS: [Setting; 7] = [
         "Allocatable memory of each control-plane node.",
         "AWS: an m3.medium has 3.75 GiB; the kubelet's eviction threshold is 100 MiB",
     ),
-    unitless_setting(
+    setting(
         "kubelet_to",
         Kind::Choice(&["own", "load-balancer"]),
         "\"own\"",
@@ -143,7 +143,7 @@ static API_SERVER_SETTINGS: [Setting; 6] = [
         "Whether kube-apiserver has a liveness probe, so that the kubelet restarts it when etcd stays unreachable.",
         "kubeadm and kops, kube-apiserver manifest: a liveness probe every 10 s",
     ),
-    unitless_setting(
+    setting(
         "etcd_servers",
         Kind::Choice(&["own", "all"]),
         "\"own\"",
@@ -303,7 +303,7 @@ static OPTIONAL_POD_EVICTION_MODE: OptionalSetting = OptionalSetting {
     disabling_keyword: "by-version",
     is_unset_by_default: true,
 };
-static POD_EVICTION_MODE_SETTING: [Setting; 1] = [unitless_setting(
+static POD_EVICTION_MODE_SETTING: [Setting; 1] = [setting(
     "eviction",
     Kind::Choice(&["taints", "timeout"]),
     "\"taints\"",
@@ -340,14 +340,14 @@ pub(crate) static ETCD_TABLE: TableDefinition = TableDefinition {
 /// The longest election timeout that etcd accepts. Source: etcd embed/config.go, maxElectionMs.
 const MAX_ELECTION_TIMEOUT: Span = Span::secs(50);
 static ETCD_SETTINGS: [Setting; 3] = [
-    unitless_setting(
+    setting(
         "heartbeat",
         Kind::Duration { min: Span::millis(1), max: Span::secs(10) },
         "\"100ms\"",
         "Interval between the etcd leader's heartbeats (--heartbeat-interval).",
         ETCD_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "election",
         Kind::Duration { min: Span::millis(5), max: MAX_ELECTION_TIMEOUT },
         "\"1s\"",
@@ -512,7 +512,7 @@ static TIMINGS_SETTINGS: [Setting; 12] = [
         "Time from a kubelet restart until its pod workers are running.",
         estimate!("a kubelet takes 1 to 5 s to register its node"),
     ),
-    unitless_setting(
+    setting(
         "kubelets_started",
         Kind::Choice(&["apart", "together"]),
         "\"apart\"",

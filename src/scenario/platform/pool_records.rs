@@ -1,10 +1,10 @@
 //! Setting definitions for `[[node_pool]]`, instances, node groups and `[cluster.cloud]`.
 
-use crate::config::{Kind, Resource, Setting};
-use crate::scenario::settings::record::{
+use crate::config::constructors::{
     NODE_CAPACITY_MISSING_UNIT_THRESHOLD, bool_setting, count_setting, distribution_setting, duration_setting,
-    estimate, nonzero_duration_setting, resource_setting, settings_table_entry, unitless_setting,
+    estimate, nonzero_duration_setting, resource_setting, setting, settings_table_entry,
 };
+use crate::config::{Kind, Resource, Setting};
 use crate::scenario::settings::section::{OptionalSetting, PresetCatalog, TableDefinition};
 
 const KOPS_DEFAULT_INSTANCE_TYPE_SOURCE: &str =
@@ -353,7 +353,7 @@ const fn node_group_settings(defaults: &NodeGroupDefaults) -> [Setting; 8] {
             "Maximum delay between retries of a failed instance launch.",
             estimate!("node groups retry a failed launch every few minutes, indefinitely"),
         ),
-        unitless_setting(
+        setting(
             "health_check",
             Kind::Choice(&["none", "boot"]),
             "\"none\"",
@@ -367,7 +367,7 @@ const fn node_group_settings(defaults: &NodeGroupDefaults) -> [Setting; 8] {
             "Time after an instance's launch, restart or power loss before the node group checks its health.",
             "Amazon EC2 Auto Scaling, health check grace period: 300 s in the console",
         ),
-        unitless_setting(
+        setting(
             "scale_in",
             Kind::Choice(&["oldest-template", "oldest", "newest"]),
             defaults.scale_in_policy.0,

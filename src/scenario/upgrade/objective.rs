@@ -2,13 +2,13 @@
 
 use super::strategy::Chosen;
 use crate::base::{DynSort, Span};
+use crate::config::constructors::{
+    count_setting, duration_setting, nonzero_duration_setting, setting, settings_table_entry,
+};
 use crate::config::quantity::LONGEST;
 use crate::config::{Item, Kind, Problem, Setting, code};
 use crate::observe::laws::{self, Completion, Objective};
 use crate::scenario::context::{ReadContext, toml_string_literal};
-use crate::scenario::settings::record::{
-    count_setting, duration_setting, nonzero_duration_setting, settings_table_entry, unitless_setting,
-};
 use crate::scenario::settings::section::{OptionalSetting, TableDefinition, TableValues, find_name_index_or_report};
 
 /// Limits on the length of a simulation run.
@@ -44,7 +44,7 @@ pub(crate) static OBJECTIVE_TABLE: TableDefinition = TableDefinition {
         &OPTIONAL_MAX_API_DEGRADED_TIME,
     ],
 };
-static OBJECTIVE_SETTINGS: [Setting; 1] = [unitless_setting(
+static OBJECTIVE_SETTINGS: [Setting; 1] = [setting(
     "completion",
     Kind::Choice(&["must-complete", "may-stop-safely"]),
     "\"must-complete\"",

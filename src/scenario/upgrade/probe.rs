@@ -1,12 +1,12 @@
 //! `[[probe]]`: synthetic probes, which measure the availability of etcd and the API server.
 
 use crate::base::IdVec;
+use crate::config::constructors::{
+    distribution_setting, duration_setting, estimate, nonzero_duration_setting, settings_table_entry,
+};
 use crate::config::{Item, Problem, Reader, Setting, code};
 use crate::fault::{Aim, Target};
 use crate::scenario::context::{ReadContext, toml_string_literal};
-use crate::scenario::settings::record::{
-    distribution_setting, duration_setting, estimate, nonzero_duration_setting, settings_table_entry,
-};
 use crate::scenario::settings::section::{OptionalSetting, TableDefinition, TableValues};
 use crate::world::ids::ProbeId;
 use crate::world::spec::{PlaneProbeSpec, ProbeKind, ProbeTarget, Spec};
@@ -67,7 +67,7 @@ static OPTIONAL_MAX_IN_FLIGHT_REQUESTS: OptionalSetting = OptionalSetting {
     disabling_keyword: "none",
     is_unset_by_default: true,
 };
-static MAX_IN_FLIGHT_REQUESTS_SETTING: [Setting; 1] = [crate::scenario::settings::record::count_setting(
+static MAX_IN_FLIGHT_REQUESTS_SETTING: [Setting; 1] = [crate::config::constructors::count_setting(
     "in_flight_max",
     "requests",
     1..=1_000_000,

@@ -1,12 +1,12 @@
 //! Setting definitions for `[app.NAME]` and its nested tables, except `traffic`, `rollout` and `load_balancer`.
 
 use crate::base::Span;
+use crate::config::constructors::{
+    POD_REQUEST_MISSING_UNIT_THRESHOLD, bool_setting, count_setting, distribution_setting, duration_setting, estimate,
+    nonzero_duration_setting, resource_setting, setting, settings_table_entry,
+};
 use crate::config::quantity::LONGEST;
 use crate::config::{Kind, Resource, Setting};
-use crate::scenario::settings::record::{
-    POD_REQUEST_MISSING_UNIT_THRESHOLD, bool_setting, count_setting, distribution_setting, duration_setting, estimate,
-    nonzero_duration_setting, resource_setting, settings_table_entry, unitless_setting,
-};
 use crate::scenario::settings::section::{OptionalSetting, PresetCatalog, TableDefinition};
 
 const APPS_SOURCE: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
@@ -23,7 +23,7 @@ pub(crate) static WORKLOAD_TABLE: TableDefinition = TableDefinition {
     ],
 };
 static WORKLOAD_SETTINGS: [Setting; 26] = [
-    unitless_setting(
+    setting(
         "kind",
         Kind::Choice(&["Deployment", "StatefulSet", "DaemonSet", "Pod", "Job"]),
         "\"Deployment\"",
@@ -40,7 +40,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
         "Number of pods (spec.replicas); at most 3,000,000 across all workloads. Ignored for a DaemonSet.",
         APPS_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "pod_management",
         Kind::Choice(&["OrderedReady", "Parallel"]),
         "\"OrderedReady\"",
@@ -96,7 +96,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
         "Memory request of each pod (resources.requests.memory).",
         "kubernetes pkg/scheduler/util/non_zero.go: the value that scoring assumes for a pod without a memory request",
     ),
-    unitless_setting(
+    setting(
         "spread",
         Kind::Choice(&["default", "none", "together", "hosts", "zones", "one-per-host"]),
         "\"default\"",
@@ -115,7 +115,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
         "maxSkew of the topology spread constraint, when `spread` is \"hosts\" or \"zones\".",
         "rollproof's choice: maxSkew is 1, the strictest value, because it has no default in Kubernetes",
     ),
-    unitless_setting(
+    setting(
         "node_taints_policy",
         Kind::Choice(&["Ignore", "Honor"]),
         "\"Ignore\"",
@@ -130,7 +130,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
         "How long the preStop hook sleeps before the container receives SIGTERM; 0s means no hook.",
         "kubernetes: no preStop hook by default",
     ),
-    unitless_setting(
+    setting(
         "pre_stop_kind",
         Kind::Choice(&["exec", "sleep"]),
         "\"exec\"",
@@ -144,7 +144,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
         "Time that a pod has to shut down, including its preStop hook, before SIGKILL (terminationGracePeriodSeconds).",
         CORE_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "on_sigterm",
         Kind::Choice(&["exit", "close-idle", "drain", "ignore"]),
         "\"exit\"",
@@ -178,7 +178,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
         "Time to pull the container image on a node that does not have it cached.",
         estimate!("pulling a 200 MB image runs at 50 to 100 MB/s, plus 1 to 2 s of overhead"),
     ),
-    unitless_setting(
+    setting(
         "service",
         Kind::Choice(&["ClusterIP", "LoadBalancer"]),
         "\"ClusterIP\"",
@@ -186,7 +186,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
          external load balancer.",
         CORE_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "addon",
         Kind::Choice(&["none", "kube-proxy", "cni", "cni-proxy", "dns"]),
         "\"none\"",
@@ -234,7 +234,7 @@ static OPTIONAL_ELIGIBLE_NODE_POOLS: OptionalSetting = OptionalSetting {
     disabling_keyword: "any",
     is_unset_by_default: true,
 };
-static ELIGIBLE_NODE_POOLS_SETTING: [Setting; 1] = [unitless_setting(
+static ELIGIBLE_NODE_POOLS_SETTING: [Setting; 1] = [setting(
     "pool",
     Kind::Names,
     "\"workers\"",
@@ -315,14 +315,14 @@ static PROBE_SETTINGS: [Setting; 5] = [
         "Delay between the container's start and the first probe (initialDelaySeconds).",
         CORE_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "period",
         DURATION_OF_AT_LEAST_ONE_SECOND,
         "\"10s\"",
         "Interval between probes (periodSeconds).",
         CORE_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "timeout",
         DURATION_OF_AT_LEAST_ONE_SECOND,
         "\"1s\"",
@@ -361,7 +361,7 @@ pub(crate) static VOLUME_TABLE: TableDefinition = TableDefinition {
     optionals: &[],
 };
 static VOLUME_SETTINGS: [Setting; 3] = [
-    unitless_setting(
+    setting(
         "binds",
         Kind::Choice(&["zone", "node"]),
         "\"zone\"",
@@ -407,7 +407,7 @@ static SIDECAR_SETTINGS: [Setting; 3] = [
         "How long the sidecar's own preStop hook sleeps; 0s means no hook.",
         "kubernetes: no preStop hook by default",
     ),
-    unitless_setting(
+    setting(
         "on_sigterm",
         Kind::Choice(&["exit", "close-idle", "drain"]),
         "\"close-idle\"",
@@ -444,7 +444,7 @@ static HPA_SETTINGS: [Setting; 4] = [
         "Highest number of replicas that the HPA scales up to (maxReplicas).",
         "rollproof's choice: an HPA scales up to 10 replicas, because maxReplicas has no default in Kubernetes",
     ),
-    unitless_setting(
+    setting(
         "target_cpu",
         Kind::Ratio,
         "0.8",
@@ -463,7 +463,7 @@ static OPTIONAL_HPA_TARGET_RATE: OptionalSetting = OptionalSetting {
     disabling_keyword: "cpu",
     is_unset_by_default: true,
 };
-static HPA_TARGET_SETTING: [Setting; 1] = [unitless_setting(
+static HPA_TARGET_SETTING: [Setting; 1] = [setting(
     "target",
     Kind::Rate,
     "100",
@@ -480,7 +480,7 @@ static OPTIONAL_HPA_METRICS_SERVER: OptionalSetting = OptionalSetting {
     disabling_keyword: "always",
     is_unset_by_default: true,
 };
-static HPA_METRICS_SERVER_SETTING: [Setting; 1] = [unitless_setting(
+static HPA_METRICS_SERVER_SETTING: [Setting; 1] = [setting(
     "metrics",
     Kind::Text,
     "\"metrics-server\"",
@@ -566,7 +566,7 @@ static RELEASE_DEFECT_SETTINGS: [Setting; 3] = [
         "Whether the new version never opens its port, so that its pods never pass a readiness probe.",
         NO_DEFECTS_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "errors",
         Kind::Ratio,
         "0",
@@ -593,7 +593,7 @@ pub(crate) static PDB_TABLE: TableDefinition = TableDefinition {
     ),
     optionals: &[],
 };
-static PDB_SETTINGS: [Setting; 1] = [unitless_setting(
+static PDB_SETTINGS: [Setting; 1] = [setting(
     "unhealthy_pod_eviction",
     Kind::Choice(&["IfHealthyBudget", "AlwaysAllow"]),
     "\"IfHealthyBudget\"",

@@ -1,10 +1,10 @@
 //! Setting definitions for lameduck periods, DNS queries, address caches and announced Service addresses.
 
-use crate::config::{Kind, Setting};
-use crate::scenario::settings::record::{
-    bool_setting, distribution_setting, duration_setting, estimate, nonzero_duration_setting, settings_table_entry,
-    unitless_setting,
+use crate::config::constructors::{
+    bool_setting, distribution_setting, duration_setting, estimate, nonzero_duration_setting, setting,
+    settings_table_entry,
 };
+use crate::config::{Kind, Setting};
 use crate::scenario::settings::section::{PresetCatalog, TableDefinition};
 
 const COREDNS_HEALTH_PLUGIN_SOURCE: &str = "coredns plugin/health/README.md";
@@ -49,7 +49,7 @@ pub(crate) static DNS_QUERIES_TABLE: TableDefinition = TableDefinition {
     optionals: &[],
 };
 static DNS_QUERY_SETTINGS: [Setting; 2] = [
-    unitless_setting(
+    setting(
         "ports",
         Kind::Choice(&["random", "reused"]),
         "\"random\"",
@@ -80,7 +80,7 @@ pub(crate) static CLIENT_ADDRESS_CACHE_TABLE: TableDefinition = TableDefinition 
     optionals: &[],
 };
 static ADDRESS_CACHE_SETTINGS: [Setting; 2] = [
-    unitless_setting(
+    setting(
         "refresh",
         Kind::Choice(&["on-disconnect", "periodic"]),
         "\"on-disconnect\"",
@@ -152,7 +152,7 @@ struct L2AnnouncementDefaults {
 
 const fn l2_announcement_settings(defaults: &L2AnnouncementDefaults) -> [Setting; 6] {
     [
-        unitless_setting(
+        setting(
             "election",
             Kind::Choice(&["hash", "lease"]),
             defaults.election,

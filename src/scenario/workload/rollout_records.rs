@@ -1,7 +1,7 @@
 //! Setting definitions for `[app.NAME.rollout]`, for each kind of workload.
 
+use crate::config::constructors::{count_setting, duration_setting, setting, settings_table_entry};
 use crate::config::{Kind, Setting};
-use crate::scenario::settings::record::{count_setting, duration_setting, settings_table_entry, unitless_setting};
 use crate::scenario::settings::section::TableDefinition;
 
 const APPS_SOURCE: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
@@ -17,7 +17,7 @@ pub(crate) static DEPLOYMENT_ROLLOUT_TABLE: TableDefinition = TableDefinition {
     optionals: &[],
 };
 static DEPLOYMENT_ROLLOUT_SETTINGS: [Setting; 6] = [
-    unitless_setting(
+    setting(
         "type",
         Kind::Choice(&["RollingUpdate", "Recreate"]),
         "\"RollingUpdate\"",
@@ -25,14 +25,14 @@ static DEPLOYMENT_ROLLOUT_SETTINGS: [Setting; 6] = [
          only after all old pods are gone.",
         APPS_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "max_surge",
         Kind::IntOrPercent,
         "\"25%\"",
         "Extra pods allowed during a rolling update (maxSurge). A percentage is rounded up.",
         APPS_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "max_unavailable",
         Kind::IntOrPercent,
         "\"25%\"",
@@ -70,7 +70,7 @@ static STATEFUL_SET_ROLLOUT_SETTINGS: [Setting; 5] = [
         "StatefulSet pods with an ordinal below this value keep the old template, even when re-created (partition).",
         APPS_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "max_unavailable",
         Kind::IntOrPercent,
         "1",
@@ -94,7 +94,7 @@ pub(crate) static DAEMON_SET_ROLLOUT_TABLE: TableDefinition = TableDefinition {
 };
 static DAEMON_SET_ROLLOUT_SETTINGS: [Setting; 5] = [
     UPDATE_STRATEGY_TYPE_SETTING,
-    unitless_setting(
+    setting(
         "max_unavailable",
         Kind::IntOrPercent,
         "1",
@@ -102,7 +102,7 @@ static DAEMON_SET_ROLLOUT_SETTINGS: [Setting; 5] = [
          up. Must be 0 if `max_surge` is set.",
         APPS_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "max_surge",
         Kind::IntOrPercent,
         "0",
@@ -114,7 +114,7 @@ static DAEMON_SET_ROLLOUT_SETTINGS: [Setting; 5] = [
     ROLLOUT_IMAGE_SETTING,
 ];
 
-const UPDATE_STRATEGY_TYPE_SETTING: Setting = unitless_setting(
+const UPDATE_STRATEGY_TYPE_SETTING: Setting = setting(
     "type",
     Kind::Choice(&["RollingUpdate", "OnDelete"]),
     "\"RollingUpdate\"",
@@ -128,7 +128,7 @@ const MIN_READY_TIME_SETTING: Setting = duration_setting(
     "How long a new pod must be Ready to count as available (minReadySeconds). StatefulSets support it since 1.22.",
     APPS_SOURCE,
 );
-const ROLLOUT_IMAGE_SETTING: Setting = unitless_setting(
+const ROLLOUT_IMAGE_SETTING: Setting = setting(
     "image",
     Kind::Choice(&["good", "never-ready"]),
     "\"good\"",

@@ -3,13 +3,13 @@
 //! Values that a controller configures come from that controller's source code. How quickly a cloud applies changes is
 //! not documented, so those delays come from published measurements where available, and are estimates otherwise.
 
+use crate::config::constructors::{
+    bool_setting, count_setting, distribution_setting, duration_setting, estimate, nonzero_duration_setting, setting,
+    settings_table_entry,
+};
 use crate::config::{Kind, Setting};
 use crate::scenario::platform::balancer_records::{
     ELB_RETRY_DEFAULTS, NLB_RETRY_DEFAULTS, RetryDefaults, retry_settings,
-};
-use crate::scenario::settings::record::{
-    bool_setting, count_setting, distribution_setting, duration_setting, estimate, nonzero_duration_setting,
-    settings_table_entry, unitless_setting,
 };
 use crate::scenario::settings::section::{PresetCatalog, TableDefinition};
 
@@ -80,7 +80,7 @@ const fn balancer_settings(defaults: &BalancerDefaults) -> [Setting; 17] {
     let [on_deregistered, draining, on_down] = target_removal_settings(&defaults.target_removal);
     let [next_tries, connect_timeout] = retry_settings(&defaults.retry);
     [
-        unitless_setting(
+        setting(
             "external_traffic_policy",
             Kind::Choice(&["Cluster", "Local"]),
             defaults.traffic_policy,
@@ -190,7 +190,7 @@ const fn propagation_delay_settings(defaults: &PropagationDelays) -> [Setting; 3
 const fn target_removal_settings(defaults: &TargetRemovalDefaults) -> [Setting; 3] {
     const KEEP_OR_CUT_CONNECTIONS_CHOICE: Kind = Kind::Choice(&["keep", "cut"]);
     [
-        unitless_setting(
+        setting(
             "on_deregistered",
             KEEP_OR_CUT_CONNECTIONS_CHOICE,
             defaults.on_deregistered.0,
@@ -205,7 +205,7 @@ const fn target_removal_settings(defaults: &TargetRemovalDefaults) -> [Setting; 
              `on_deregistered = \"cut\"`.",
             defaults.on_deregistered.1,
         ),
-        unitless_setting(
+        setting(
             "on_down",
             KEEP_OR_CUT_CONNECTIONS_CHOICE,
             defaults.on_unhealthy.0,

@@ -1,9 +1,9 @@
 //! Setting definitions for `[app.NAME.traffic.NAME]`, a group of clients.
 
-use crate::config::{Kind, Setting};
-use crate::scenario::settings::record::{
-    bool_setting, count_setting, duration_setting, nonzero_duration_setting, settings_table_entry, unitless_setting,
+use crate::config::constructors::{
+    bool_setting, count_setting, duration_setting, nonzero_duration_setting, setting, settings_table_entry,
 };
+use crate::config::{Kind, Setting};
 use crate::scenario::settings::section::{OptionalSetting, TableDefinition};
 
 /// The settings of `[app.NAME.traffic.NAME]`, except `from`, `via`, `steps` and `wave`.
@@ -18,7 +18,7 @@ pub(crate) static CLIENT_GROUP_TABLE: TableDefinition = TableDefinition {
 };
 const SIMPLEST_CLIENT_DEFAULT_SOURCE: &str = "rollproof's choice: clients default to the simplest behaviour";
 static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
-    unitless_setting(
+    setting(
         "connections",
         Kind::Choice(&["new", "kept-alive", "stream"]),
         "\"new\"",
@@ -26,7 +26,7 @@ static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
          `stream`: long-lived streams.",
         SIMPLEST_CLIENT_DEFAULT_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "pool",
         Kind::Choice(&["fixed", "last-used"]),
         "\"fixed\"",
@@ -51,14 +51,14 @@ static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
         "Total number of streams that the client group keeps open, with `connections = \"stream\"`.",
         SIMPLEST_CLIENT_DEFAULT_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "rps",
         Kind::Rate,
         "10",
         "Total requests per second that the client group sends at the start of the run.",
         SIMPLEST_CLIENT_DEFAULT_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "arrivals",
         Kind::Choice(&["constant", "poisson"]),
         "\"poisson\"",
@@ -93,7 +93,7 @@ static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
          out to be closed.",
         "Go net/http Transport: GET and HEAD requests count as idempotent",
     ),
-    unitless_setting(
+    setting(
         "mode",
         Kind::Choice(&["interval", "per-request"]),
         "\"interval\"",
@@ -113,7 +113,7 @@ static OPTIONAL_RETRY_BUDGET: OptionalSetting = OptionalSetting {
     disabling_keyword: "none",
     is_unset_by_default: true,
 };
-static RETRY_BUDGET_SETTING: [Setting; 1] = [unitless_setting(
+static RETRY_BUDGET_SETTING: [Setting; 1] = [setting(
     "retry_budget",
     Kind::Ratio,
     "0.2",
@@ -138,7 +138,7 @@ static REQUEST_RATE_WAVE_SETTINGS: [Setting; 2] = [
         "Length of one full traffic cycle.",
         "rollproof's choice: the request rate varies in a daily cycle",
     ),
-    unitless_setting(
+    setting(
         "amplitude",
         Kind::Ratio,
         "0.5",

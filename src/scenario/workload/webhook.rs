@@ -2,10 +2,10 @@
 
 use super::app::ParsedApp;
 use crate::base::{Id, IdVec, Span};
+use crate::config::constructors::{setting, settings_table_entry};
 use crate::config::printed::printed_value;
 use crate::config::{Item, Kind, Problem, Reader, Setting, code};
 use crate::scenario::context::{ReadContext, toml_string_literal};
-use crate::scenario::settings::record::{settings_table_entry, unitless_setting};
 use crate::scenario::settings::section::{TableDefinition, TableValues, find_name_index_or_report};
 use crate::world::ids::{AppId, WebhookId};
 use crate::world::spec::{EvictionHook, WebhookRule, WebhookSpec};
@@ -22,7 +22,7 @@ pub(crate) static WEBHOOK_TABLE: TableDefinition = TableDefinition {
 };
 const ADMISSION_SOURCE: &str = "kubernetes pkg/apis/admissionregistration/v1/defaults.go";
 static WEBHOOK_SETTINGS: [Setting; 3] = [
-    unitless_setting(
+    setting(
         "type",
         Kind::Choice(&["validating", "mutating"]),
         "\"validating\"",
@@ -30,7 +30,7 @@ static WEBHOOK_SETTINGS: [Setting; 3] = [
          called in parallel.",
         "rollproof's choice: a webhook is validating by default, because that type is more common",
     ),
-    unitless_setting(
+    setting(
         "failure_policy",
         Kind::Choice(&["Fail", "Ignore"]),
         "\"Fail\"",
@@ -38,7 +38,7 @@ static WEBHOOK_SETTINGS: [Setting; 3] = [
          (failurePolicy).",
         ADMISSION_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "timeout",
         Kind::Duration { min: Span::secs(1), max: Span::secs(30) },
         "\"10s\"",

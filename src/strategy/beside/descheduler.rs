@@ -2,8 +2,8 @@
 
 use super::entry::BesideEntry;
 use super::scheduling_snapshot::SchedulingSnapshot;
-use super::unitless_setting;
 use crate::base::{DynSort, Name, Span, Time};
+use crate::config::constructors::setting;
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::actor::{Actor, Orders, Poll, Wait};
 use crate::strategy::turn::{OrderNumbers, Turn};
@@ -34,28 +34,28 @@ const DESCHEDULER_MANIFEST_SOURCE: &str = "kubernetes-sigs/descheduler kubernete
 const PERCENT_SETTING_KIND: Kind = Kind::Count { min: 0, max: 100 };
 
 static DESCHEDULER_SETTINGS: [Setting; 6] = [
-    unitless_setting(
+    setting(
         "interval",
         Kind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) },
         "\"5m\"",
         "Time between descheduling cycles (--descheduling-interval).",
         DESCHEDULER_MANIFEST_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "remove_duplicates",
         Kind::Bool,
         "true",
         "Whether the RemoveDuplicates plugin is enabled.",
         DESCHEDULER_README_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "low_node_utilization",
         Kind::Bool,
         "true",
         "Whether the LowNodeUtilization plugin is enabled.",
         DESCHEDULER_README_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "topology_spread",
         Kind::Bool,
         "true",
@@ -64,7 +64,7 @@ static DESCHEDULER_SETTINGS: [Setting; 6] = [
     ),
     Setting {
         unit: "percent",
-        ..unitless_setting(
+        ..setting(
             "underused_below",
             PERCENT_SETTING_KIND,
             "20",
@@ -75,7 +75,7 @@ static DESCHEDULER_SETTINGS: [Setting; 6] = [
     },
     Setting {
         unit: "percent",
-        ..unitless_setting(
+        ..setting(
             "overused_above",
             PERCENT_SETTING_KIND,
             "50",

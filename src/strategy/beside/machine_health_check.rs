@@ -2,8 +2,8 @@
 
 use super::entry::BesideEntry;
 use super::node_repair::NodeRepairController;
-use super::unitless_setting;
 use crate::base::Span;
+use crate::config::constructors::setting;
 use crate::config::{Entry, Kind, Setting};
 
 pub(super) static MACHINE_HEALTH_CHECK: BesideEntry = BesideEntry {
@@ -27,7 +27,7 @@ const CLUSTER_API_BOOK_SOURCE: &str = "The Cluster API Book, Configure a Machine
 const DURATION_SETTING_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 
 static MACHINE_HEALTH_CHECK_SETTINGS: [Setting; 5] = [
-    unitless_setting(
+    setting(
         "unhealthy_after",
         DURATION_SETTING_KIND,
         "\"300s\"",
@@ -35,28 +35,28 @@ static MACHINE_HEALTH_CHECK_SETTINGS: [Setting; 5] = [
          unhealthyConditions).",
         CLUSTER_API_BOOK_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "node_startup_timeout",
         DURATION_SETTING_KIND,
         "\"10m\"",
         "How long a new Machine may take to join the cluster before it is replaced (nodeStartupTimeout).",
         CLUSTER_API_BOOK_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "max_unhealthy",
         Kind::Ratio,
         "1.0",
         "Remediation stops while more than this fraction of a node group is unhealthy (maxUnhealthy).",
         CLUSTER_API_BOOK_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "node_drain_timeout",
         DURATION_SETTING_KIND,
         "\"0s\"",
         "Time limit for draining an unhealthy node (nodeDrainTimeout); 0s means no limit.",
         CLUSTER_API_BOOK_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "masters",
         Kind::Bool,
         "false",

@@ -15,16 +15,3 @@ mod tests;
 
 pub use catalog::{CATALOG, UnknownActor, find};
 pub use entry::BesideEntry;
-
-use crate::config::{Kind, Setting};
-
-/// Defines a setting that has no unit label.
-const fn unitless_setting(
-    key: &'static str,
-    kind: Kind,
-    default: &'static str,
-    about: &'static str,
-    source: &'static str,
-) -> Setting {
-    Setting { key, about, kind, default, unit: "", source }
-}

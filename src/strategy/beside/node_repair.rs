@@ -2,8 +2,8 @@
 //! long.
 
 use super::entry::BesideEntry;
-use super::unitless_setting;
 use crate::base::{Ratio, Span, Time};
+use crate::config::constructors::setting;
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::actor::{Actor, Orders, Poll, Wait};
 use crate::strategy::drain::{Drain, DrainSettings};
@@ -89,28 +89,22 @@ const HEALTH_POLL_INTERVAL: Span = Span::secs(10);
 const SMALL_NODE_GROUP_MAX_NODES: usize = 5;
 
 static GKE_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
-    unitless_setting(
+    setting(
         "unhealthy_after",
         DURATION_SETTING_KIND,
         "\"10m\"",
         UNHEALTHY_AFTER_SETTING_HELP,
         GKE_AUTO_REPAIR_DOC_SOURCE,
     ),
-    unitless_setting(
-        "drain_limit",
-        DURATION_SETTING_KIND,
-        "\"1h\"",
-        DRAIN_TIME_LIMIT_SETTING_HELP,
-        GKE_AUTO_REPAIR_DOC_SOURCE,
-    ),
-    unitless_setting(
+    setting("drain_limit", DURATION_SETTING_KIND, "\"1h\"", DRAIN_TIME_LIMIT_SETTING_HELP, GKE_AUTO_REPAIR_DOC_SOURCE),
+    setting(
         "between",
         DURATION_SETTING_KIND,
         "\"15m\"",
         REPAIR_ACTION_DELAY_SETTING_HELP,
         "rollproof's estimate of the wait between node repair actions: the time to launch and boot an instance",
     ),
-    unitless_setting(
+    setting(
         "max_unhealthy",
         Kind::Ratio,
         "1.0",
@@ -119,7 +113,7 @@ static GKE_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
     ),
     Setting {
         unit: "nodes",
-        ..unitless_setting(
+        ..setting(
             "at_once",
             COUNT_SETTING_KIND,
             "1",
@@ -130,14 +124,14 @@ static GKE_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
     },
 ];
 static AKS_AUTO_REPAIR_SETTINGS: [Setting; 4] = [
-    unitless_setting(
+    setting(
         "unhealthy_after",
         DURATION_SETTING_KIND,
         "\"10m\"",
         UNHEALTHY_AFTER_SETTING_HELP,
         AKS_AUTO_REPAIR_DOC_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "between",
         DURATION_SETTING_KIND,
         "\"10m\"",
@@ -145,7 +139,7 @@ static AKS_AUTO_REPAIR_SETTINGS: [Setting; 4] = [
         "rollproof's estimate of the wait between node repair actions: as long as a node must be NotReady before the \
          first one",
     ),
-    unitless_setting(
+    setting(
         "max_unhealthy",
         Kind::Ratio,
         "1.0",
@@ -154,7 +148,7 @@ static AKS_AUTO_REPAIR_SETTINGS: [Setting; 4] = [
     ),
     Setting {
         unit: "nodes",
-        ..unitless_setting(
+        ..setting(
             "at_once",
             COUNT_SETTING_KIND,
             "100",
@@ -164,31 +158,31 @@ static AKS_AUTO_REPAIR_SETTINGS: [Setting; 4] = [
     },
 ];
 static EKS_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
-    unitless_setting(
+    setting(
         "unhealthy_after",
         DURATION_SETTING_KIND,
         "\"30m\"",
         UNHEALTHY_AFTER_SETTING_HELP,
         EKS_AUTO_REPAIR_DOC_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "drain_limit",
         DURATION_SETTING_KIND,
         "\"15m\"",
         DRAIN_TIME_LIMIT_SETTING_HELP,
         "EKS user guide, managed node groups drain for 15 minutes",
     ),
-    unitless_setting(
+    setting(
         "between",
         DURATION_SETTING_KIND,
         "\"15m\"",
         REPAIR_ACTION_DELAY_SETTING_HELP,
         "rollproof's estimate of the wait between node repair actions: the time to launch and boot an instance",
     ),
-    unitless_setting("max_unhealthy", Kind::Ratio, "0.2", MAX_UNHEALTHY_HELP, EKS_AUTO_REPAIR_DOC_SOURCE),
+    setting("max_unhealthy", Kind::Ratio, "0.2", MAX_UNHEALTHY_HELP, EKS_AUTO_REPAIR_DOC_SOURCE),
     Setting {
         unit: "nodes",
-        ..unitless_setting(
+        ..setting(
             "at_once",
             COUNT_SETTING_KIND,
             "1",

@@ -1,8 +1,8 @@
 //! Applies the out-of-service taint to a dead node, so that its pods and volumes can move without waiting for it.
 
 use super::entry::BesideEntry;
-use super::unitless_setting;
 use crate::base::{Span, Time};
+use crate::config::constructors::setting;
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::actor::{Actor, Orders, Poll, Wait};
 use crate::strategy::turn::{OrderNumbers, Turn};
@@ -33,7 +33,7 @@ const DURATION_SETTING_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span:
 /// Polling interval for node health. Estimate.
 const HEALTH_POLL_INTERVAL: Span = Span::secs(10);
 
-static OUT_OF_SERVICE_TAINT_SETTINGS: [Setting; 1] = [unitless_setting(
+static OUT_OF_SERVICE_TAINT_SETTINGS: [Setting; 1] = [setting(
     "unhealthy_after",
     DURATION_SETTING_KIND,
     "\"300s\"",

@@ -2,8 +2,8 @@
 //! drained.
 
 use super::entry::BesideEntry;
-use super::unitless_setting;
 use crate::base::{Name, Span, Time};
+use crate::config::constructors::setting;
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::actor::{Actor, Orders, Wait};
 use crate::strategy::drain::{Drain, DrainSettings};
@@ -72,28 +72,28 @@ const fn interruption_settings(
     const INTERRUPTION_TIMING_SOURCE: &str = "rollproof's choice: spot interruptions are timed to occur during an upgrade, because \
                         real ones are unpredictable";
     [
-        unitless_setting(
+        setting(
             "first",
             DURATION_SETTING_KIND,
             "\"5m\"",
             "Time from the start of the run to the first spot interruption notice.",
             INTERRUPTION_TIMING_SOURCE,
         ),
-        unitless_setting(
+        setting(
             "every",
             INTERVAL_SETTING_KIND,
             "\"30m\"",
             "Time between spot interruption notices.",
             INTERRUPTION_TIMING_SOURCE,
         ),
-        unitless_setting(
+        setting(
             "notice",
             DURATION_SETTING_KIND,
             notice_default_and_source.0,
             "Time from the interruption notice until the instance is terminated.",
             notice_default_and_source.1,
         ),
-        unitless_setting(
+        setting(
             "handled",
             Kind::Bool,
             handled_default,

@@ -1,8 +1,7 @@
 //! Description and settings of `argo-canary`. The blue-green strategies share the analysis and deadline settings.
 
 use super::analysis::{Bounds, MAX_ERRORS, MAX_P99, Series, WINDOW};
-use crate::base::Span;
-use crate::config::quantity::LONGEST;
+use crate::config::constructors::{bool_setting, duration_setting};
 use crate::config::{Entry, Kind, Setting, Values};
 
 const ARGO_ROLLOUT_SPEC_DOC_SOURCE: &str = "argo-rollouts docs/features/specification.md";
@@ -29,18 +28,6 @@ pub(super) static ARGO_CANARY_CATALOG_ENTRY: Entry = Entry {
         "argo-rollouts utils/replicaset/canary.go",
     ],
 };
-
-const fn duration_setting(
-    key: &'static str,
-    default: &'static str,
-    about: &'static str,
-    source: &'static str,
-) -> Setting {
-    Setting { key, about, kind: Kind::Duration { min: Span::ZERO, max: LONGEST }, default, unit: "", source }
-}
-const fn flag_setting(key: &'static str, default: &'static str, about: &'static str, source: &'static str) -> Setting {
-    Setting { key, about, kind: Kind::Bool, default, unit: "", source }
-}
 
 pub(super) const MEASUREMENT_INTERVAL_SETTING: Setting = duration_setting(
     "interval",
@@ -91,7 +78,7 @@ pub(super) const PROGRESS_DEADLINE: Setting = duration_setting(
     "The rollout becomes Degraded after this long without progress (progressDeadlineSeconds).",
     ARGO_ROLLOUT_SPEC_DOC_SOURCE,
 );
-pub(super) const PROGRESS_DEADLINE_ABORT: Setting = flag_setting(
+pub(super) const PROGRESS_DEADLINE_ABORT: Setting = bool_setting(
     "progress_deadline_abort",
     "false",
     "Whether to abort the rollout when it exceeds the progress deadline (progressDeadlineAbort).",
@@ -135,14 +122,14 @@ static ARGO_CANARY_SETTINGS: [Setting; 18] = [
         unit: "",
         source: ARGO_DEFAULTS_SOURCE,
     },
-    flag_setting(
+    bool_setting(
         "dynamic_stable_scale",
         "false",
         "Whether the stable ReplicaSet scales down as its traffic weight falls (dynamicStableScale); requires a \
          traffic router. After an abort, traffic returns as stable pods become available.",
         ARGO_ROLLOUT_SPEC_DOC_SOURCE,
     ),
-    flag_setting(
+    bool_setting(
         "background",
         "false",
         "Whether the analysis also runs in the background during all steps, once the canary receives traffic.",

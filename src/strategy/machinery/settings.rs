@@ -1,6 +1,7 @@
 //! Settings shared by many strategies, and helpers that read them.
 
 use crate::base::Span;
+pub use crate::config::constructors::setting;
 use crate::config::{Kind, Setting, Values};
 use crate::strategy::actor::Window;
 pub use crate::strategy::checks::setting_checks::is_zero;
@@ -9,16 +10,6 @@ pub use crate::strategy::checks::setting_checks::is_zero;
 pub const SPAN: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(7 * 24 * 60) };
 /// Setting type for a polling interval: 100 ms to one week.
 pub const PERIOD: Kind = Kind::Duration { min: Span::millis(100), max: Span::mins(7 * 24 * 60) };
-/// Defines a setting whose value needs no separate unit label, such as a duration.
-pub const fn setting(
-    key: &'static str,
-    kind: Kind,
-    default: &'static str,
-    about: &'static str,
-    source: &'static str,
-) -> Setting {
-    Setting { key, about, kind, default, unit: "", source }
-}
 
 /// Defines an integer setting with an inclusive range and a unit label.
 pub const fn count(

@@ -278,16 +278,8 @@ impl ClientGroup {
         let Some(time) = self.first_serving_pod().map(|pod| self.end_to_end_times(pod, backends, ctx)) else { return };
         let part = |past: &InFlightInterval| (1.0 / past.client_count as f64).min(1.0);
         for stage in [RequestStage::InTransit, RequestStage::Processing] {
-            let gone: u64 = self
-                .take_in_flight(
-                    RequestProgress { stage, network_delay: ClientGroup::network_delay(ctx) },
-                    time,
-                    &part,
-                    ctx,
-                )
-                .iter()
-                .map(|flow| flow.count)
-                .sum();
+            let progress = RequestProgress { stage, network_delay: ClientGroup::network_delay(ctx) };
+            let gone: u64 = self.take_in_flight(progress, time, &part, ctx).iter().map(|flow| flow.count).sum();
             ledger.ok -= gone;
             ledger.abandoned += gone;
         }
@@ -315,16 +307,8 @@ impl ClientGroup {
                 TrafficSplit::Even(_) => past.fraction_at_pod(pod, &periods),
             };
             for stage in [RequestStage::InTransit, RequestStage::Processing] {
-                let open: u64 = self
-                    .take_in_flight(
-                        RequestProgress { stage, network_delay: ClientGroup::network_delay(ctx) },
-                        time,
-                        &part,
-                        ctx,
-                    )
-                    .iter()
-                    .map(|flow| flow.count)
-                    .sum();
+                let progress = RequestProgress { stage, network_delay: ClientGroup::network_delay(ctx) };
+                let open: u64 = self.take_in_flight(progress, time, &part, ctx).iter().map(|flow| flow.count).sum();
                 ledger.ok -= open;
                 ledger.in_flight += open;
             }

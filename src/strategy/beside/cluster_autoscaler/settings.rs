@@ -1,8 +1,8 @@
 //! Description and settings of the `cluster-autoscaler` actor.
 
 use crate::base::Span;
+use crate::config::constructors::setting;
 use crate::config::{Entry, Kind, Setting};
-use crate::strategy::beside::unitless_setting;
 
 pub(super) static CLUSTER_AUTOSCALER_CATALOG_ENTRY: Entry = Entry {
     name: "cluster-autoscaler",
@@ -29,21 +29,21 @@ const AUTOSCALER_FAQ_SOURCE: &str = "kubernetes/autoscaler cluster-autoscaler/FA
 const DURATION_SETTING_KIND: Kind = Kind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) };
 
 static CLUSTER_AUTOSCALER_SETTINGS: [Setting; 13] = [
-    unitless_setting(
+    setting(
         "scan_interval",
         DURATION_SETTING_KIND,
         "\"10s\"",
         "How often the autoscaler checks whether to scale up or down (--scan-interval).",
         AUTOSCALER_FAQ_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "scale_down",
         Kind::Bool,
         "true",
         "Whether the autoscaler removes unneeded nodes (--scale-down-enabled).",
         AUTOSCALER_FAQ_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "utilization_threshold",
         Kind::Ratio,
         "0.5",
@@ -51,42 +51,42 @@ static CLUSTER_AUTOSCALER_SETTINGS: [Setting; 13] = [
          (--scale-down-utilization-threshold).",
         AUTOSCALER_FAQ_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "unneeded_time",
         DURATION_SETTING_KIND,
         "\"10m\"",
         "How long a node must be unneeded before it is removed (--scale-down-unneeded-time).",
         AUTOSCALER_FAQ_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "unready_time",
         DURATION_SETTING_KIND,
         "\"20m\"",
         "How long a NotReady node must be unneeded before it is removed (--scale-down-unready-time).",
         AUTOSCALER_FAQ_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "delay_after_add",
         DURATION_SETTING_KIND,
         "\"10m\"",
         "How long scale-down is paused after a scale-up (--scale-down-delay-after-add).",
         AUTOSCALER_FAQ_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "delay_after_failure",
         DURATION_SETTING_KIND,
         "\"3m\"",
         "How long scale-down is paused after a failed scale-down (--scale-down-delay-after-failure).",
         AUTOSCALER_FAQ_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "max_graceful_termination",
         DURATION_SETTING_KIND,
         "\"600s\"",
         "Maximum termination grace period for a pod during scale-down (--max-graceful-termination-sec).",
         AUTOSCALER_FAQ_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "max_pod_eviction_time",
         DURATION_SETTING_KIND,
         "\"2m\"",
@@ -94,14 +94,14 @@ static CLUSTER_AUTOSCALER_SETTINGS: [Setting; 13] = [
          (--max-pod-eviction-time).",
         "kubernetes/autoscaler cluster-autoscaler/core/scaledown/actuation/drain.go: DefaultPodEvictionTimeout",
     ),
-    unitless_setting(
+    setting(
         "max_node_provision_time",
         DURATION_SETTING_KIND,
         "\"15m\"",
         "How long a new instance may take to register as a node before it is abandoned (--max-node-provision-time).",
         AUTOSCALER_FAQ_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "skip_critical",
         Kind::Bool,
         "true",
@@ -109,7 +109,7 @@ static CLUSTER_AUTOSCALER_SETTINGS: [Setting; 13] = [
          (--skip-nodes-with-system-pods). Workloads marked `critical` count as kube-system pods.",
         AUTOSCALER_FAQ_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "system_pod_timeout",
         DURATION_SETTING_KIND,
         "\"1h\"",
@@ -117,7 +117,7 @@ static CLUSTER_AUTOSCALER_SETTINGS: [Setting; 13] = [
          (--blocking-system-pod-distruption-timeout).",
         AUTOSCALER_FAQ_SOURCE,
     ),
-    unitless_setting(
+    setting(
         "expander",
         Kind::Choice(&["least-waste", "random"]),
         "\"least-waste\"",

@@ -278,15 +278,8 @@ impl WorkerRestart {
     }
 
     fn enter_phase(&mut self, phase: Option<StepPhase>, turn: &mut Turn<'_, '_>) {
-        if self.phase == phase {
-            return;
-        }
-        let unit = Unit::Node(self.node);
-        if let Some(left) = std::mem::replace(&mut self.phase, phase) {
-            turn.end(unit, left);
-        }
-        if let Some(phase) = phase {
-            turn.begin(unit, phase);
+        if self.phase != phase {
+            turn.change_phase(Unit::Node(self.node), &mut self.phase, phase);
         }
     }
 }

@@ -260,13 +260,7 @@ impl InstanceUpdate {
     }
 
     fn enter_phase(&mut self, phase: Option<StepPhase>, turn: &mut Turn<'_, '_>) {
-        let unit = Unit::Node(self.instance.node);
-        if let Some(left) = std::mem::replace(&mut self.phase, phase) {
-            turn.end(unit, left);
-        }
-        if let Some(phase) = phase {
-            turn.begin(unit, phase);
-        }
+        turn.change_phase(Unit::Node(self.instance.node), &mut self.phase, phase);
     }
 
     /// Whether the instance has been terminated, so that tracking of its replacement can start.

@@ -1,4 +1,4 @@
-//! Constructors for setting definitions: the key, type, default, description and source of each scenario setting.
+//! Constructors for setting definitions: the key, type, default, description and source of each setting.
 
 use std::ops::RangeInclusive;
 
@@ -12,10 +12,10 @@ macro_rules! estimate {
         concat!("rollproof's estimate: ", $basis)
     };
 }
-pub(in crate::scenario) use estimate;
+pub(crate) use estimate;
 
-/// Defines a setting of any type, without a unit.
-pub(crate) const fn unitless_setting(
+/// Defines a setting whose value needs no separate unit label, such as a duration.
+pub const fn setting(
     key: &'static str,
     kind: Kind,
     default: &'static str,
@@ -32,7 +32,7 @@ pub(crate) const fn distribution_setting(
     about: &'static str,
     source: &'static str,
 ) -> Setting {
-    unitless_setting(key, Kind::Dist, default, about, source)
+    setting(key, Kind::Dist, default, about, source)
 }
 
 /// Defines a duration setting that may be zero.
@@ -42,7 +42,7 @@ pub(crate) const fn duration_setting(
     about: &'static str,
     source: &'static str,
 ) -> Setting {
-    unitless_setting(key, Kind::Duration { min: Span::ZERO, max: LONGEST }, default, about, source)
+    setting(key, Kind::Duration { min: Span::ZERO, max: LONGEST }, default, about, source)
 }
 
 /// Defines a duration setting of at least one millisecond, for periods and timeouts.
@@ -52,7 +52,7 @@ pub(crate) const fn nonzero_duration_setting(
     about: &'static str,
     source: &'static str,
 ) -> Setting {
-    unitless_setting(key, Kind::Duration { min: Span::millis(1), max: LONGEST }, default, about, source)
+    setting(key, Kind::Duration { min: Span::millis(1), max: LONGEST }, default, about, source)
 }
 
 /// Defines a boolean setting.
@@ -62,7 +62,7 @@ pub(crate) const fn bool_setting(
     about: &'static str,
     source: &'static str,
 ) -> Setting {
-    unitless_setting(key, Kind::Bool, default, about, source)
+    setting(key, Kind::Bool, default, about, source)
 }
 
 /// Defines an integer setting with a unit and an inclusive range.
@@ -74,10 +74,7 @@ pub(crate) const fn count_setting(
     about: &'static str,
     source: &'static str,
 ) -> Setting {
-    Setting {
-        unit,
-        ..unitless_setting(key, Kind::Count { min: *range.start(), max: *range.end() }, default, about, source)
-    }
+    Setting { unit, ..setting(key, Kind::Count { min: *range.start(), max: *range.end() }, default, about, source) }
 }
 
 /// A unitless pod request below this many millicores or MiB gets a warning, because it probably means cores or GiB.
@@ -97,7 +94,7 @@ pub(crate) const fn resource_setting(
     source: &'static str,
 ) -> Setting {
     let kind = Kind::Resource { of: resource, min: *range.start(), max: *range.end(), rare: warn_below };
-    Setting { unit: resource.unit(), ..unitless_setting(key, kind, default, about, source) }
+    Setting { unit: resource.unit(), ..setting(key, kind, default, about, source) }
 }
 
 /// Defines a plain scenario table, as opposed to a catalogue entry such as a strategy or fault.
