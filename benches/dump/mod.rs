@@ -118,7 +118,10 @@ impl ClusterDumpGenerator {
                 json!({ "podAntiAffinity": { "requiredDuringSchedulingIgnoredDuringExecution": terms } });
         } else if self.has_running_pods && index % 3 == 2 {
             spec["topologySpreadConstraints"] = json!([
-                { "labelSelector": selector, "topologyKey": ZONE_LABEL, "maxSkew": 2, "whenUnsatisfiable": "DoNotSchedule" }
+                {
+                    "labelSelector": selector, "topologyKey": ZONE_LABEL, "maxSkew": 2,
+                    "whenUnsatisfiable": "DoNotSchedule"
+                }
             ]);
         }
         spec

@@ -181,8 +181,8 @@ pub fn faults() -> BoxedStrategy<Fault> {
 
 /// Generates variations of an existing scenario, such as an imported one. They shrink towards the unchanged scenario.
 ///
-/// A variation may add one or two nodes to a node pool, make one workload take 30 s or 60 s to start, and delete one pod
-/// during the first 15 minutes. Use `prop_map` to vary more, and [`cases_of`] to get test cases.
+/// A variation may add one or two nodes to a node pool, make one workload take 30 s or 60 s to start, and delete one
+/// pod during the first 15 minutes. Use `prop_map` to vary more, and [`cases_of`] to get test cases.
 pub fn variations(scenario: &Scenario) -> BoxedStrategy<ScenarioBuilder> {
     let pools = scenario.spec.pools.iter().filter(|pool| pool.upgrade);
     let larger =

@@ -24,7 +24,8 @@ pub enum Unanswered {
 }
 
 impl Scenario {
-    /// Adds a custom invariant, which is checked regardless of the scenario's objective. See [`Invariant`] for an example.
+    /// Adds a custom invariant, which is checked regardless of the scenario's objective. See [`Invariant`] for an
+    /// example.
     ///
     /// The invariant exists only in the calling program. Scenario files written for a counterexample or a proof
     /// certificate do not include it.

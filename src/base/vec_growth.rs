@@ -4,8 +4,9 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 
-/// A full vector whose length is in this range grows by a factor of [`FAST_VEC_GROWTH_FACTOR`], up to the end of the range.
-/// Capacity that is never written uses no physical memory, but each reallocation leaves behind a freed block that does.
+/// A full vector whose length is in this range grows by a factor of [`FAST_VEC_GROWTH_FACTOR`], up to the end of the
+/// range. Capacity that is never written uses no physical memory, but each reallocation leaves behind a freed block
+/// that does.
 const FAST_GROWTH_VEC_LEN_RANGE: Range<usize> = 1 << 10..1 << 20;
 const FAST_VEC_GROWTH_FACTOR: usize = 32;
 /// Number of items by which a short vector's capacity grows.

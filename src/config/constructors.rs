@@ -78,10 +78,10 @@ pub(crate) const fn count_setting(
 }
 
 /// A unitless pod request below this many millicores or MiB gets a warning, because it probably means cores or GiB.
-pub(crate) const POD_REQUEST_MISSING_UNIT_THRESHOLD: u64 = 10;
+pub(crate) const MIN_UNITLESS_REQUEST: u64 = 10;
 
 /// A unitless node capacity below this many millicores or MiB gets a warning, because it probably means cores or GiB.
-pub(crate) const NODE_CAPACITY_MISSING_UNIT_THRESHOLD: u64 = 100;
+pub(crate) const MIN_UNITLESS_CAPACITY: u64 = 100;
 
 /// Defines a CPU or memory setting. A number without a unit that is below `warn_below` gets a warning.
 pub(crate) const fn resource_setting(
@@ -98,7 +98,7 @@ pub(crate) const fn resource_setting(
 }
 
 /// Defines a plain scenario table, as opposed to a catalogue entry such as a strategy or fault.
-pub(crate) const fn settings_table_entry(
+pub(crate) const fn table_entry(
     name: &'static str,
     about: &'static str,
     settings: &'static [Setting],

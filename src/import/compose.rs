@@ -19,6 +19,7 @@ use super::objects::lookup::ObjectIndex;
 use super::output::tables::{Origin, ScenarioTable, Sourced, toml_string};
 use super::patch::{InspectInputFn, ResolvedInput};
 use super::profiles::Profiles;
+use super::profiles::products::DetectedProducts;
 use super::syntax::tree::YamlRef;
 use super::upgrade_plan::{self, UpgradeRequest, start_version};
 use super::workload::{self, Workload};
@@ -38,6 +39,20 @@ pub(super) struct ScenarioDraft {
     pub(super) version: Version,
 }
 
+/// The workloads and their related tables, before they are placed on nodes.
+struct ConvertedWorkloads<'p, 'a> {
+    apps: Vec<App<'a>>,
+    services: Vec<services::Service<'a>>,
+    products: DetectedProducts<'p, 'a>,
+    /// The unsupported fields and other unsimulated input that belong to no workload.
+    general: ScenarioTable,
+    budgets: Vec<ScenarioTable>,
+    webhooks: Vec<ScenarioTable>,
+    messages: Vec<Message>,
+    /// Whether the scenario needs a node pool for its simulated clients.
+    needs_pool: bool,
+}
+
 /// Builds all tables of a scenario from the objects.
 pub(super) fn build_scenario(
     objects: &[Object<'_>],
@@ -47,49 +62,9 @@ pub(super) fn build_scenario(
     inspect: InspectInputFn<'_>,
 ) -> ScenarioDraft {
     let mut cluster = cluster::read_cluster(objects);
-    let (mut apps, mut messages) = workloads::find_workloads(objects, format_location);
-    // Collects the unsupported fields and other unsimulated input that belong to no workload.
-    let mut general = ScenarioTable {
-        unsupported_fields: std::mem::take(&mut cluster.unsupported_fields),
-        ..ScenarioTable::new("[cluster]")
-    };
-    general.unsimulated_inputs = custom_resources::unsimulated_operator_gaps(objects, &apps);
-    let operated = operator_workloads::find_operator_workloads(objects, &apps);
-    add_operator_workloads(&mut apps, operated);
-    messages.extend(profiles.unused_profile_warnings(&apps));
     let lookup = ObjectIndex::new(objects);
-    add_per_workload_settings(&mut apps, &lookup, cluster.version.as_ref().map(|version| version.value));
-    let mut products = profiles.detect_installed_products(objects, &apps, &lookup, format_location);
-    messages.append(&mut products.warnings);
-    let services = services::resolve_services(objects, &mut apps, &lookup, &products.workloads_by_role_service);
-    addons::mark_network_addon_workloads(&mut apps, &services, &lookup, profiles);
-    scaling::apply_autoscalers(&mut apps, &services, objects, &mut general.unsupported_fields);
-    let mut warn = |at: YamlRef<'_>, text| messages.push(Message::warning(code::DOUBTFUL, format_location(at), text));
-    let budgets =
-        pdbs::import_pdbs(&mut apps, &products.pdbs_not_managed_by_operator(objects), &mut general, &mut warn);
-    let context = ClientImportContext {
-        objects,
-        object_index: &lookup,
-        profiles,
-        cloud: clouds::detect_cloud(&lookup, plan.strategy),
-    };
-    let mut needs_clients = clients::import_clients_and_balancers(&mut apps, &services, &context, &mut general);
-    let facts = plan.facts.map(|facts| FactsByWorkload::new(facts, &apps, &mut messages));
-    needs_clients |= facts.as_ref().is_some_and(|facts| facts.apply_client_overrides(&mut apps, &mut messages));
-    fields::report_unsupported_fields(objects, &mut apps, &services, &mut general);
-    apps.iter_mut().for_each(probes::add_probe_keys);
-    role_evidence::add_inferred_workload_roles(&mut apps, &services, &lookup);
-    let context = TerminationContext {
-        object_index: &lookup,
-        profiles,
-        version: start_version(&cluster, plan).value,
-        format_location,
-    };
-    messages.extend(termination::add_termination_keys(&mut apps, &services, &context));
-    products.add_replication_settings(&mut apps);
-    facts.iter().for_each(|facts| facts.apply_start_and_stop_overrides(&mut apps, &mut messages));
-    let mut webhooks = webhooks::build_webhook_tables(objects, &apps, &services, &mut general.unsupported_fields);
-    products.add_eviction_webhook_settings(&mut webhooks, &mut apps, &mut general);
+    let ConvertedWorkloads { mut apps, services, products, mut general, budgets, webhooks, mut messages, needs_pool } =
+        convert_workloads(objects, &lookup, &mut cluster, plan, profiles, format_location);
     let runs_on_masters = cluster.control_plane.as_ref().is_some_and(|masters| masters.allocatable.is_some());
     node_sizing::estimate_node_pools(&mut cluster.pools, &apps, runs_on_masters);
     cluster::karpenter_settings(&mut cluster.pools, objects);
@@ -112,7 +87,7 @@ pub(super) fn build_scenario(
     tables.extend(
         cluster.pools.iter().map(|pool| build_node_pool_table(pool, &inventory, !cluster.actor_tables.is_empty())),
     );
-    tables.extend(needs_clients.then(client_node_pool_table));
+    tables.extend(needs_pool.then(client_node_pool_table));
     tables.extend(cluster::build_subnet_toml_tables(&cluster));
     inspect(&ResolvedInput {
         objects,
@@ -138,6 +113,59 @@ pub(super) fn build_scenario(
         workload_names: names,
         version,
     }
+}
+
+/// Finds the workloads and adds the keys that do not depend on the nodes.
+fn convert_workloads<'p, 'a>(
+    objects: &[Object<'a>],
+    lookup: &ObjectIndex<'a>,
+    cluster: &mut Cluster,
+    plan: &UpgradeRequest<'_>,
+    profiles: &'p Profiles,
+    format_location: &dyn Fn(YamlRef<'_>) -> String,
+) -> ConvertedWorkloads<'p, 'a> {
+    let (mut apps, mut messages) = workloads::find_workloads(objects, format_location);
+    let mut general = ScenarioTable {
+        unsupported_fields: std::mem::take(&mut cluster.unsupported_fields),
+        ..ScenarioTable::new("[cluster]")
+    };
+    general.unsimulated_inputs = custom_resources::unsimulated_operator_gaps(objects, &apps);
+    let operated = operator_workloads::find_operator_workloads(objects, &apps);
+    add_operator_workloads(&mut apps, operated);
+    messages.extend(profiles.unused_profile_warnings(&apps));
+    add_per_workload_settings(&mut apps, lookup, cluster.version.as_ref().map(|version| version.value));
+    let mut products = profiles.detect_installed_products(objects, &apps, lookup, format_location);
+    messages.append(&mut products.warnings);
+    let services = services::resolve_services(objects, &mut apps, lookup, &products.workloads_by_role_service);
+    addons::mark_network_addon_workloads(&mut apps, &services, lookup, profiles);
+    scaling::apply_autoscalers(&mut apps, &services, objects, &mut general.unsupported_fields);
+    let mut warn = |at: YamlRef<'_>, text| messages.push(Message::warning(code::DOUBTFUL, format_location(at), text));
+    let budgets =
+        pdbs::import_pdbs(&mut apps, &products.pdbs_not_managed_by_operator(objects), &mut general, &mut warn);
+    let context = ClientImportContext {
+        objects,
+        object_index: lookup,
+        profiles,
+        cloud: clouds::detect_cloud(lookup, plan.strategy),
+    };
+    let mut needs_pool = clients::import_clients_and_balancers(&mut apps, &services, &context, &mut general);
+    let facts = plan.facts.map(|facts| FactsByWorkload::new(facts, &apps, &mut messages));
+    needs_pool |= facts.as_ref().is_some_and(|facts| facts.apply_client_overrides(&mut apps, &mut messages));
+    fields::report_unsupported_fields(objects, &mut apps, &services, &mut general);
+    apps.iter_mut().for_each(probes::add_probe_keys);
+    role_evidence::add_inferred_workload_roles(&mut apps, &services, lookup);
+    let context = TerminationContext {
+        object_index: lookup,
+        profiles,
+        version: start_version(cluster, plan).value,
+        format_location,
+    };
+    messages.extend(termination::add_termination_keys(&mut apps, &services, &context));
+    products.add_replication_settings(&mut apps);
+    facts.iter().for_each(|facts| facts.apply_start_and_stop_overrides(&mut apps, &mut messages));
+    let mut webhooks = webhooks::build_webhook_tables(objects, &apps, &services, &mut general.unsupported_fields);
+    products.add_eviction_webhook_settings(&mut webhooks, &mut apps, &mut general);
+    ConvertedWorkloads { apps, services, products, general, budgets, webhooks, messages, needs_pool }
 }
 
 fn node_count(cluster: &Cluster) -> u32 {

@@ -9,7 +9,7 @@ use super::compose::ScenarioDraft;
 use super::message::Message;
 use super::objects::Object;
 use super::objects::kinds::Kind;
-use super::output::gaps::{self, ReportedUnsimulatedInput};
+use super::output::gaps::{self, ReportedGap};
 use super::output::tables::{Origin, ScenarioTable};
 use super::output::toml_output::{format_location, render_scenario};
 use super::sources::read::{Files, SkippedFile};
@@ -49,7 +49,7 @@ pub struct Imported {
     pub(super) tables: Vec<ScenarioTable>,
     file_names: Vec<String>,
     skipped: Vec<SkippedFile>,
-    unsimulated_inputs: Vec<ReportedUnsimulatedInput>,
+    unsimulated_inputs: Vec<ReportedGap>,
     /// The path of the facts file; empty without one.
     facts_file: String,
 }
@@ -59,7 +59,7 @@ pub(super) fn build_import_result(
     objects: &[Object<'_>],
     draft: ScenarioDraft,
     messages: Vec<Message>,
-    gaps: Vec<ReportedUnsimulatedInput>,
+    gaps: Vec<ReportedGap>,
 ) -> Imported {
     let mut kinds: BTreeMap<(Kind, &str), usize> = BTreeMap::new();
     for object in objects {

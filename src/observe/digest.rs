@@ -224,7 +224,7 @@ fn event_tag(fact: &Fact) -> u64 {
 
 /// Writes the fields `fields` into `words` after the event's type tag. Returns the number of words used, including the
 /// tag.
-fn write_fields_after_tag(words: &mut [u64; 6], fields: &[u64]) -> usize {
+fn write_fields(words: &mut [u64; 6], fields: &[u64]) -> usize {
     words[1..=fields.len()].copy_from_slice(fields);
     fields.len() + 1
 }
@@ -232,17 +232,14 @@ fn write_fields_after_tag(words: &mut [u64; 6], fields: &[u64]) -> usize {
 /// Encodes the fields of an etcd cluster event. Returns the number of words used, including the tag.
 fn encode_etcd_event(fact: &Fact, words: &mut [u64; 6]) -> usize {
     match *fact {
-        Fact::MemberIs { member, standing } => {
-            write_fields_after_tag(words, &[encode_etcd_member(member), standing as u64])
+        Fact::MemberIs { member, standing } => write_fields(words, &[encode_etcd_member(member), standing as u64]),
+        Fact::MemberCorrupt { member } => write_fields(words, &[encode_etcd_member(member)]),
+        Fact::QuorumIs { up, voters } => write_fields(words, &[u64::from(up), u64::from(voters)]),
+        Fact::MemberRefused { member, version, cluster } => {
+            write_fields(words, &[encode_etcd_member(member), u64::from(version.minor), u64::from(cluster.minor)])
         }
-        Fact::MemberCorrupt { member } => write_fields_after_tag(words, &[encode_etcd_member(member)]),
-        Fact::QuorumIs { up, voters } => write_fields_after_tag(words, &[u64::from(up), u64::from(voters)]),
-        Fact::MemberRefused { member, version, cluster } => write_fields_after_tag(
-            words,
-            &[encode_etcd_member(member), u64::from(version.minor), u64::from(cluster.minor)],
-        ),
         Fact::Restored { age, writes, gone, back, nodes } => {
-            write_fields_after_tag(words, &[age.as_nanos(), writes, u64::from(gone), u64::from(back), u64::from(nodes)])
+            write_fields(words, &[age.as_nanos(), writes, u64::from(gone), u64::from(back), u64::from(nodes)])
         }
         _ => 1,
     }
@@ -251,24 +248,23 @@ fn encode_etcd_event(fact: &Fact, words: &mut [u64; 6]) -> usize {
 /// Encodes the fields of an API server or API client event. Returns the number of words used, including the tag.
 fn encode_api_event(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
     match *fact {
-        Fact::SkewBroken { master: server, server: theirs, client } => write_fields_after_tag(
-            words,
-            &[encode_etcd_member(server), u64::from(theirs.minor), u64::from(client.minor)],
-        ),
+        Fact::SkewBroken { master: server, server: theirs, client } => {
+            write_fields(words, &[encode_etcd_member(server), u64::from(theirs.minor), u64::from(client.minor)])
+        }
         Fact::ServerReady { master: server }
         | Fact::ServerStopping { master: server }
-        | Fact::ServerStopped { master: server } => write_fields_after_tag(words, &[encode_etcd_member(server)]),
+        | Fact::ServerStopped { master: server } => write_fields(words, &[encode_etcd_member(server)]),
         Fact::ServerInRotation { master: server, used } => {
-            write_fields_after_tag(words, &[encode_etcd_member(server), u64::from(used)])
+            write_fields(words, &[encode_etcd_member(server), u64::from(used)])
         }
         Fact::ApiServes { answering, in_rotation } => {
-            write_fields_after_tag(words, &[u64::from(answering), u64::from(in_rotation)])
+            write_fields(words, &[u64::from(answering), u64::from(in_rotation)])
         }
-        Fact::ApiFailed { error: why } => write_fields_after_tag(words, &[encode_api_error(why)]),
+        Fact::ApiFailed { error: why } => write_fields(words, &[encode_api_error(why)]),
         Fact::LeaseTaken { component: of, master: holder } | Fact::LeaseLost { component: of, master: holder } => {
-            write_fields_after_tag(words, &[encode_component(of), encode_etcd_member(holder)])
+            write_fields(words, &[encode_component(of), encode_etcd_member(holder)])
         }
-        Fact::Probed { probe, target, sent, result, took } => write_fields_after_tag(
+        Fact::Probed { probe, target, sent, result, took } => write_fields(
             words,
             &[
                 names.probe(probe).0,
@@ -280,12 +276,11 @@ fn encode_api_event(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> us
         ),
         Fact::ClientServed { client: of, served } => {
             let (kind, whose) = encode_api_client(of, names);
-            write_fields_after_tag(words, &[kind, whose, u64::from(served)])
+            write_fields(words, &[kind, whose, u64::from(served)])
         }
-        Fact::WebhookFailed { webhook, master: server, loss, ignored } => write_fields_after_tag(
-            words,
-            &[webhook.index() as u64, encode_etcd_member(server), loss as u64, u64::from(ignored)],
-        ),
+        Fact::WebhookFailed { webhook, master: server, loss, ignored } => {
+            write_fields(words, &[webhook.index() as u64, encode_etcd_member(server), loss as u64, u64::from(ignored)])
+        }
         _ => 1,
     }
 }
@@ -297,18 +292,16 @@ fn encode_node_event(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> u
         | Fact::MachineStopping { node }
         | Fact::MachineOff { node }
         | Fact::MachineUp { node }
-        | Fact::NodeDeleted { node } => write_fields_after_tag(words, &[names.node(node).0]),
-        Fact::NodeRegistered { node, version: its } => {
-            write_fields_after_tag(words, &[names.node(node).0, encode_version(its)])
-        }
+        | Fact::NodeDeleted { node } => write_fields(words, &[names.node(node).0]),
+        Fact::NodeRegistered { node, version: its } => write_fields(words, &[names.node(node).0, encode_version(its)]),
         Fact::NodeReadyIs { node, ready: said } => {
-            write_fields_after_tag(words, &[names.node(node).0, encode_node_readiness(said)])
+            write_fields(words, &[names.node(node).0, encode_node_readiness(said)])
         }
         Fact::NodeCordoned { node, unschedulable } => {
-            write_fields_after_tag(words, &[names.node(node).0, u64::from(unschedulable)])
+            write_fields(words, &[names.node(node).0, u64::from(unschedulable)])
         }
         Fact::LaunchRefused { pool, slot, why } => {
-            write_fields_after_tag(words, &[encode_optional_pool(pool, names), u64::from(slot), why as u64])
+            write_fields(words, &[encode_optional_pool(pool, names), u64::from(slot), why as u64])
         }
         _ => 1,
     }
@@ -318,15 +311,13 @@ fn encode_node_event(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> u
 fn encode_upgrade_or_rollout_event(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
     match *fact {
         Fact::StepBegan { actor, unit: of, phase } | Fact::StepEnded { actor, unit: of, phase } => {
-            write_fields_after_tag(words, &[actor.index() as u64, encode_upgrade_target(of, names), phase as u64])
+            write_fields(words, &[actor.index() as u64, encode_upgrade_target(of, names), phase as u64])
         }
-        Fact::PlanEnded { actor, completed } => {
-            write_fields_after_tag(words, &[actor.index() as u64, u64::from(completed)])
-        }
-        Fact::RolloutStalled { app } => write_fields_after_tag(words, &[names.app(app).0]),
-        Fact::AppScaled { app, replicas } => write_fields_after_tag(words, &[names.app(app).0, u64::from(replicas)]),
+        Fact::PlanEnded { actor, completed } => write_fields(words, &[actor.index() as u64, u64::from(completed)]),
+        Fact::RolloutStalled { app } => write_fields(words, &[names.app(app).0]),
+        Fact::AppScaled { app, replicas } => write_fields(words, &[names.app(app).0, u64::from(replicas)]),
         Fact::RolloutIs { app, stage, percent } => {
-            write_fields_after_tag(words, &[names.app(app).0, stage as u64, u64::from(percent)])
+            write_fields(words, &[names.app(app).0, stage as u64, u64::from(percent)])
         }
         _ => 1,
     }
@@ -338,15 +329,15 @@ fn encode_request_loss_event(fact: &Fact, names: &impl Named, words: &mut [u64; 
     match *fact {
         Fact::RequestsLost { group, pod, loss, count, since } => {
             let (group, pod, loss) = whose(group, pod, loss);
-            write_fields_after_tag(words, &[group, pod, loss, count, since.nanos()])
+            write_fields(words, &[group, pod, loss, count, since.nanos()])
         }
         Fact::Exposed { group, pod, loss, lasting } => {
             let (group, pod, loss) = whose(group, pod, loss);
-            write_fields_after_tag(words, &[group, pod, loss, lasting.as_nanos()])
+            write_fields(words, &[group, pod, loss, lasting.as_nanos()])
         }
         Fact::ExposureBegan { group, pod, loss } | Fact::ExposureEnded { group, pod, loss } => {
             let (group, pod, loss) = whose(group, pod, loss);
-            write_fields_after_tag(words, &[group, pod, loss])
+            write_fields(words, &[group, pod, loss])
         }
         _ => 1,
     }
@@ -357,14 +348,12 @@ fn encode_request_loss_event(fact: &Fact, names: &impl Named, words: &mut [u64; 
 fn encode_replicated_app_event(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
     match *fact {
         Fact::AppQuorumIs { app, up, needed, lagging } => {
-            write_fields_after_tag(words, &[names.app(app).0, u64::from(up), u64::from(needed), u64::from(lagging)])
+            write_fields(words, &[names.app(app).0, u64::from(up), u64::from(needed), u64::from(lagging)])
         }
         Fact::AppLeaderIs { app, leader } => {
-            write_fields_after_tag(words, &[names.app(app).0, encode_optional_pod(leader, names)])
+            write_fields(words, &[names.app(app).0, encode_optional_pod(leader, names)])
         }
-        Fact::EvictionDenied { pod, webhook } => {
-            write_fields_after_tag(words, &[names.pod(pod).0, webhook.index() as u64])
-        }
+        Fact::EvictionDenied { pod, webhook } => write_fields(words, &[names.pod(pod).0, webhook.index() as u64]),
         _ => 1,
     }
 }
@@ -387,14 +376,12 @@ fn encode_event(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize 
         | Fact::PodGone { pod }
         | Fact::PodInSync { pod }
         | Fact::OperatorDeletes { pod }
-        | Fact::Evicted { pod } => write_fields_after_tag(words, &[names.pod(pod).0]),
-        Fact::PodPreempted { pod, by } => write_fields_after_tag(words, &[names.pod(pod).0, names.pod(by).0]),
-        Fact::PodBound { pod, node } => write_fields_after_tag(words, &[names.pod(pod).0, names.node(node).0]),
-        Fact::PodReady { pod, ready } => write_fields_after_tag(words, &[names.pod(pod).0, u64::from(ready)]),
-        Fact::EndpointSet { pod, endpoint } => {
-            write_fields_after_tag(words, &[names.pod(pod).0, encode_endpoint(endpoint)])
-        }
-        Fact::RulesProgrammed { node, app } => write_fields_after_tag(words, &[names.node(node).0, names.app(app).0]),
+        | Fact::Evicted { pod } => write_fields(words, &[names.pod(pod).0]),
+        Fact::PodPreempted { pod, by } => write_fields(words, &[names.pod(pod).0, names.pod(by).0]),
+        Fact::PodBound { pod, node } => write_fields(words, &[names.pod(pod).0, names.node(node).0]),
+        Fact::PodReady { pod, ready } => write_fields(words, &[names.pod(pod).0, u64::from(ready)]),
+        Fact::EndpointSet { pod, endpoint } => write_fields(words, &[names.pod(pod).0, encode_endpoint(endpoint)]),
+        Fact::RulesProgrammed { node, app } => write_fields(words, &[names.node(node).0, names.app(app).0]),
         Fact::MachineLaunched { .. }
         | Fact::MachineStopping { .. }
         | Fact::MachineOff { .. }
@@ -404,14 +391,12 @@ fn encode_event(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize 
         | Fact::NodeReadyIs { .. }
         | Fact::NodeCordoned { .. }
         | Fact::NodeDeleted { .. } => encode_node_event(fact, names, words),
-        Fact::EvictionRefused { pod, error: why } => {
-            write_fields_after_tag(words, &[names.pod(pod).0, encode_api_error(why)])
-        }
+        Fact::EvictionRefused { pod, error: why } => write_fields(words, &[names.pod(pod).0, encode_api_error(why)]),
         Fact::MemberStarted { member } | Fact::MemberStopped { member } => {
-            write_fields_after_tag(words, &[encode_etcd_member(member)])
+            write_fields(words, &[encode_etcd_member(member)])
         }
-        Fact::MemberLeads { member, term } => write_fields_after_tag(words, &[encode_etcd_member(member), term]),
-        Fact::MemberYields { member, term } => write_fields_after_tag(words, &[encode_etcd_member(member), term]),
+        Fact::MemberLeads { member, term } => write_fields(words, &[encode_etcd_member(member), term]),
+        Fact::MemberYields { member, term } => write_fields(words, &[encode_etcd_member(member), term]),
         Fact::SnapshotTaken
         | Fact::QuorumIs { .. }
         | Fact::Restored { .. }
@@ -430,21 +415,16 @@ fn encode_event(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize 
         | Fact::Probed { .. }
         | Fact::SkewBroken { .. }
         | Fact::WebhookFailed { .. } => encode_api_event(fact, names, words),
-        Fact::StepBegan { .. } | Fact::StepEnded { .. } | Fact::PlanEnded { .. } => {
-            encode_upgrade_or_rollout_event(fact, names, words)
-        }
-        Fact::RolloutIs { .. } | Fact::RolloutStalled { .. } | Fact::AppScaled { .. } => {
-            encode_upgrade_or_rollout_event(fact, names, words)
-        }
+        Fact::StepBegan { .. } | Fact::StepEnded { .. } => encode_upgrade_or_rollout_event(fact, names, words),
+        Fact::PlanEnded { .. } | Fact::AppScaled { .. } => encode_upgrade_or_rollout_event(fact, names, words),
+        Fact::RolloutIs { .. } | Fact::RolloutStalled { .. } => encode_upgrade_or_rollout_event(fact, names, words),
         Fact::RequestsLost { .. } | Fact::Exposed { .. } | Fact::ExposureBegan { .. } | Fact::ExposureEnded { .. } => {
             encode_request_loss_event(fact, names, words)
         }
         Fact::AppQuorumIs { .. } | Fact::AppLeaderIs { .. } | Fact::EvictionDenied { .. } => {
             encode_replicated_app_event(fact, names, words)
         }
-        Fact::RouterFollows { pod, app } => write_fields_after_tag(words, &[names.pod(pod).0, names.app(app).0]),
-        Fact::FaultStruck { fault } | Fact::FaultRepaired { fault } => {
-            write_fields_after_tag(words, &[fault.index() as u64])
-        }
+        Fact::RouterFollows { pod, app } => write_fields(words, &[names.pod(pod).0, names.app(app).0]),
+        Fact::FaultStruck { fault } | Fact::FaultRepaired { fault } => write_fields(words, &[fault.index() as u64]),
     }
 }

@@ -212,7 +212,7 @@ pub static CATALOG: &[Law] = &[
                  cluster operator to decide"],
         ),
         judge: check_api_outage_or_degradation,
-        shows: |fact| matches!(fact, Fact::ApiServes { answering, in_rotation } if *answering == 0 || answering < in_rotation),
+        shows: |fact| matches!(*fact, Fact::ApiServes { answering: n, in_rotation } if n == 0 || n < in_rotation),
     },
     Law {
         entry: invariant_catalog_entry(

@@ -1,7 +1,7 @@
 //! Static checks: problems that a scenario shows without being simulated.
 //!
-//! A check only points at a risk, and a run decides whether it does harm. For example, a PodDisruptionBudget that allows
-//! no eviction does not stop a strategy that deletes pods.
+//! A check only points at a risk, and a run decides whether it does harm. For example, a PodDisruptionBudget that
+//! allows no eviction does not stop a strategy that deletes pods.
 
 mod network;
 

@@ -35,6 +35,7 @@ pub use charts::{compare_plot, fidelity_plot, heat_map, pairs_plot, quiet_plot, 
 pub use comparison::compare_formats;
 #[cfg(feature = "cli")]
 pub use export::{class_csv, fixed_scenario, kustomize, lab_json};
+#[cfg(feature = "cli")]
 pub use layout::look;
 #[cfg(feature = "cli")]
 pub(crate) use terminal::lab_readme;

@@ -106,14 +106,9 @@ fn collect_parsed_layout<'k>(
 }
 
 /// Reads and validates all tables of a scenario. `name` is the name to use if it has no `name` key.
-pub(super) fn read_scenario_tables(
-    root: &Table,
-    name: &str,
-    custom_catalog: &Own,
-    problems: &Diagnostics,
-) -> ScenarioParts {
-    custom_catalog.report_invalid_definitions(problems);
-    let mut ctx = ReadContext::new(root, custom_catalog, problems);
+pub(super) fn read_scenario_tables(root: &Table, name: &str, own: &Own, problems: &Diagnostics) -> ScenarioParts {
+    own.report_invalid_definitions(problems);
+    let mut ctx = ReadContext::new(root, own, problems);
     let mut reader = Reader::new(root, problems);
     let (name, about) = ctx.read_name_and_description(&mut reader, name);
     let scope = ctx.read_verdict_settings(&mut reader);

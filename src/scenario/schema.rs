@@ -18,12 +18,13 @@ use super::upgrade::probe::{
     EACH_MEMBER_TARGET_KEYWORD, LOAD_BALANCER_TARGET_KEYWORD, PROBE_KINDS_BY_NAME, SYNTHETIC_PROBE_TABLE,
 };
 use super::workload::app_records::{
-    CONTAINER_PROBE_TABLE, HPA_TABLE, INGRESS_CONTROLLER_PRESETS, PDB_TABLE, RELEASE_DEFECT_TABLE, SIDECAR_TABLE,
-    VOLUME_TABLE, WORKLOAD_TABLE,
+    CONTAINER_PROBE_TABLE, HPA_TABLE, INGRESS_CONTROLLER_PRESETS, RELEASE_DEFECT_TABLE, SIDECAR_TABLE, VOLUME_TABLE,
+    WORKLOAD_TABLE,
 };
 use super::workload::network_records::{
     CLIENT_ADDRESS_CACHE_TABLE, DNS_QUERIES_TABLE, L2_ANNOUNCEMENT_PRESETS, LAMEDUCK_PERIOD_TABLE,
 };
+use super::workload::pdb::PDB_TABLE;
 use super::workload::rollout_records::{
     DAEMON_SET_ROLLOUT_TABLE, DEPLOYMENT_ROLLOUT_TABLE, STATEFUL_SET_ROLLOUT_TABLE,
 };
@@ -42,7 +43,9 @@ const DNS_LABEL_PATTERN: &str = "^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$";
 pub fn schema() -> Json {
     let properties = json!({
         "schema": { "const": SCHEMA, "description": "Version of the scenario file format." },
-        "name": { "type": "string", "pattern": DNS_LABEL_PATTERN, "description": "Scenario name; defaults to the file name." },
+        "name": {
+            "type": "string", "pattern": DNS_LABEL_PATTERN, "description": "Scenario name; defaults to the file name."
+        },
         "about": { "type": "string", "description": "A short description of the question that the scenario answers." },
         "accept": super::gaps::accept_list_json_schema(),
         "gap": super::gaps::gap_json_schema(),
@@ -54,7 +57,9 @@ pub fn schema() -> Json {
         },
         "cluster": cluster_schema(),
         "node_pool": { "type": "array", "items": pool_schema() },
-        "app": { "type": "object", "propertyNames": { "pattern": DNS_LABEL_PATTERN }, "additionalProperties": app_schema() },
+        "app": {
+            "type": "object", "propertyNames": { "pattern": DNS_LABEL_PATTERN }, "additionalProperties": app_schema()
+        },
         "budget": { "type": "array", "items": pdb_table_schema() },
         "resource_quota": layout::resource_quota_schema(),
         "subnet": layout::subnets_schema(),
@@ -241,7 +246,8 @@ fn app_schema() -> Json {
         .to_vec();
     rollouts.push(json!({}));
     let groups = json!({
-        "type": "object", "propertyNames": { "pattern": DNS_LABEL_PATTERN }, "additionalProperties": client_group_schema()
+        "type": "object", "propertyNames": { "pattern": DNS_LABEL_PATTERN },
+        "additionalProperties": client_group_schema()
     });
     let removed: Vec<&str> = crate::world::behaviour::removed_apis::REMOVED_APIS.iter().map(|api| api.name).collect();
     let mut more = layout::workload_schema_properties();

@@ -2,6 +2,7 @@
 
 use super::platform::{balancer_records, control_plane_records, pool_records};
 use super::upgrade::{objective, probe};
+use super::workload::pdb::PDB_TABLE;
 use super::workload::{app_records, network_records, rollout_records, service_balancer_records, traffic_records};
 use super::*;
 use crate::base::{Span, Time};
@@ -57,7 +58,7 @@ fn every_setting_definition_is_valid() {
         &rollout_records::DEPLOYMENT_ROLLOUT_TABLE,
         &rollout_records::STATEFUL_SET_ROLLOUT_TABLE,
         &rollout_records::DAEMON_SET_ROLLOUT_TABLE,
-        &app_records::PDB_TABLE,
+        &PDB_TABLE,
         &app_records::VOLUME_TABLE,
         &traffic_records::CLIENT_GROUP_TABLE,
         &traffic_records::REQUEST_RATE_WAVE_TABLE,

@@ -34,8 +34,8 @@ pub(super) fn build_outcome(
 ) -> Outcome {
     let requests = collect_request_statistics(run);
     let workloads = evidence::collect_workload_evidence(run, ending);
-    let (mut reasons, mut open) =
-        (violated_invariants(scenario, run, ending, &requests, &workloads, trace), Vec::new());
+    let mut reasons = violated_invariants(scenario, run, ending, &requests, &workloads, trace);
+    let mut open = Vec::new();
     for (law, shown) in run.custom_invariants.shown(run.world.now()) {
         match shown {
             Shown::Broken(breach) => reasons.push(violation_to_reason(law, breach, trace)),
@@ -51,7 +51,7 @@ pub(super) fn build_outcome(
         (true, true) => Verdict::Holds,
     };
     reasons.extend(open);
-    let now = run.world.now();
+    let (now, ended_at) = (run.world.now(), run.actors.ended_at());
     let figures = &run.statistics;
     Outcome {
         schema: 1,
@@ -61,11 +61,7 @@ pub(super) fn build_outcome(
         strategy: scenario.strategy.name().to_owned(),
         presets: scenario.presets.clone(),
         never_struck: run.faults.describe_unfired_faults(&run.world),
-        faults_fired: if run.totals_only {
-            Vec::new()
-        } else {
-            run.faults.fired_faults(&run.world, run.actors.ended_at())
-        },
+        faults_fired: if run.totals_only { Vec::new() } else { run.faults.fired_faults(&run.world, ended_at) },
         existing_problems: run.existing_problems.to_vec(),
         scaled_to_zero: scenario.spec.apps.iter().filter(|app| app.replicas == 0).map(|app| app.name.clone()).collect(),
         impact: run.collect_client_impact(),

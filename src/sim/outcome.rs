@@ -36,8 +36,8 @@ pub struct Outcome {
     pub never_struck: Vec<String>,
     /// Faults that were injected, in the scenario's order.
     pub faults_fired: Vec<FiredFault>,
-    /// Problems that the cluster had before the upgrade, such as cordoned nodes and Pending or unready pods. They affect
-    /// the verdict only if they block a drain or make an outage worse.
+    /// Problems that the cluster had before the upgrade, such as cordoned nodes and Pending or unready pods. They
+    /// affect the verdict only if they block a drain or make an outage worse.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub existing_problems: Vec<String>,
     /// The workloads that start with no replicas.

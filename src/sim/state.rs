@@ -45,8 +45,8 @@ enum WorkloadHealth {
 /// For each node that hosts a workload: its upgrade status and the workload's Ready pods on it. Sorted.
 type PodsPerNode = Vec<(Progress, u32)>;
 
-/// A workload's Ready pods, and how many remain (capped at `MAX_COUNTED_READY_PEERS`) after losing any one node that has yet to
-/// be upgraded.
+/// A workload's Ready pods, and how many remain (capped at `MAX_COUNTED_READY_PEERS`) after losing any one node that
+/// has yet to be upgraded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct WorkloadRedundancy {
     ready_pods: u32,

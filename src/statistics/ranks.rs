@@ -124,7 +124,8 @@ fn subset_sum_distribution(scores: &[usize], subset_size: usize, min_sum: usize,
     (min_sum..=max_sum).map(|sum| (image[sum & (length - 1)].re / length as f64).max(0.0)).collect()
 }
 
-/// Returns the coefficients of Newton's identities for each subset size from 1 to `subset_size`, out of `score_count` scores.
+/// Returns the coefficients of Newton's identities for each subset size from 1 to `subset_size`, out of `score_count`
+/// scores.
 ///
 /// The identity is `e_m = 1/m sum (-1)^(k-1) e_(m-k) p_k`. Each `e_m` is divided by the number of subsets of size `m`
 /// to prevent overflow.

@@ -39,7 +39,7 @@ pub(crate) const EVICTION_RETRY_OVERHEAD_SETTING: Setting = Setting {
              work between them",
 };
 
-pub(crate) const DRAIN_FORCE_FLAG_SETTING: Setting = Setting {
+pub(crate) const DRAIN_FORCE_SETTING: Setting = Setting {
     key: "force",
     about: "Whether `kubectl drain` may remove pods that have no controller (--force). If false, draining a node with \
             such pods fails before any pod is evicted.",
@@ -67,7 +67,7 @@ pub fn typed_drain(values: &Values) -> Option<DrainSettings> {
     let has = |key| values.entry().settings.iter().any(|setting| setting.key == key);
     let by_script = has(DRAIN_METHOD_SETTING.key) && values.choice(DRAIN_METHOD_SETTING.key) == "requests";
     let typed = has(DELETE_EMPTYDIR_DATA.key) && !by_script && (!has("drain") || values.flag("drain"));
-    let (force, delete_emptydir_data) = (DRAIN_FORCE_FLAG_SETTING.key, DELETE_EMPTYDIR_DATA.key);
+    let (force, delete_emptydir_data) = (DRAIN_FORCE_SETTING.key, DELETE_EMPTYDIR_DATA.key);
     typed.then(|| DrainSettings {
         force: values.flag(force),
         delete_emptydir_data: values.flag(delete_emptydir_data),

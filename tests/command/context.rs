@@ -161,7 +161,8 @@ fn service_json(name: &str) -> Value {
 }
 
 fn config_map_json() -> Value {
-    let data = json!({ "STOCK_URL": format!("http://user:{SECRET_LEAK_MARKER}@stock:80/{SECRET_LEAK_MARKER}"), "TOKEN": SECRET_LEAK_MARKER });
+    let url = format!("http://user:{SECRET_LEAK_MARKER}@stock:80/{SECRET_LEAK_MARKER}");
+    let data = json!({ "STOCK_URL": url, "TOKEN": SECRET_LEAK_MARKER });
     kubernetes_object("v1", "ConfigMap", "settings", json!({ "data": data }))
 }
 

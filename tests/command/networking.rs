@@ -45,7 +45,8 @@ fn web_manifests(service_fields: &str) -> String {
         + &pdb_yaml("shop/web")
 }
 
-/// CoreDNS without a PodDisruptionBudget. `health_plugin_body` is the body of that plugin, and `probe_timing` the readiness probe's timing.
+/// CoreDNS without a PodDisruptionBudget. `health_plugin_body` is the body of that plugin, and `probe_timing` the
+/// readiness probe's timing.
 fn coredns_manifests(health_plugin_body: &str, probe_timing: &str) -> String {
     let container =
         format!("image: coredns:v1.11.3, readinessProbe: {{httpGet: {{path: /ready, port: 8181}}, {probe_timing}}}");

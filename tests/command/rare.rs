@@ -9,8 +9,8 @@ use rollproof::scenario::{self, Scenario};
 
 use crate::common::run;
 
-/// One hour without an upgrade, in which each etcd member crashes once per `mean_crash_interval` on average and stays down for
-/// `downtime`.
+/// One hour without an upgrade, in which each etcd member crashes once per `mean_crash_interval` on average and stays
+/// down for `downtime`.
 fn etcd_crash_scenario(control_plane_nodes: u32, mean_crash_interval: &str, downtime: &str) -> Scenario {
     let text = format!(
         r#"

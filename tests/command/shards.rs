@@ -17,8 +17,8 @@ zones = 3
 name = "kops-1.15"
 "#;
 
-const COMPARE_COMMAND: &str = "compare plan.toml --set cluster.control_plane.zones=1 --vary cluster.control_plane.replicas=3,5 \
-                       --seeds 70";
+const COMPARE_COMMAND: &str = "compare plan.toml --set cluster.control_plane.zones=1 --vary \
+                       cluster.control_plane.replicas=3,5 --seeds 70";
 const PROVE_COMMAND: &str = "prove plan.toml --laws etcd-quorum --faults 0 --bound 0.1 --seeds 50";
 
 /// A temporary directory that contains `plan.toml`.

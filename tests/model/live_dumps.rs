@@ -9,8 +9,8 @@ use crate::common::run;
 
 fn node_yaml(name: &str, labels: &str, kubelet_version: &str) -> String {
     format!(
-        "---\napiVersion: v1\nkind: Node\nmetadata: {{name: {name}, labels: {{{labels}}}}}\n\
-         status: {{allocatable: {{cpu: '4', memory: 16Gi, pods: '110'}}, nodeInfo: {{kubeletVersion: {kubelet_version}}}}}\n"
+        "---\napiVersion: v1\nkind: Node\nmetadata: {{name: {name}, labels: {{{labels}}}}}\nstatus: {{allocatable: \
+         {{cpu: '4', memory: 16Gi, pods: '110'}}, nodeInfo: {{kubeletVersion: {kubelet_version}}}}}\n"
     )
 }
 
@@ -27,9 +27,10 @@ fn deployment_with_pdb_yaml(name: &str, namespace: &str, replicas: u32, pod_spec
     let head = format!("metadata: {{name: {name}, namespace: {namespace}}}");
     let selector = format!("selector: {{matchLabels: {{app: {name}}}}}");
     format!(
-        "---\napiVersion: policy/v1\nkind: PodDisruptionBudget\n{head}\nspec: {{maxUnavailable: 1, {selector}}}\n\
-         ---\napiVersion: apps/v1\nkind: Deployment\n{head}\nspec:\n  replicas: {replicas}\n  {selector}\n  template:\n    \
-         metadata: {{labels: {{app: {name}}}}}\n    spec: {{containers: [{{name: main, image: shop/main}}], {pod_spec_fields}}}\n"
+        "---\napiVersion: policy/v1\nkind: PodDisruptionBudget\n{head}\nspec: {{maxUnavailable: 1, {selector}}}\n---\n\
+         apiVersion: apps/v1\nkind: Deployment\n{head}\nspec:\n  replicas: {replicas}\n  {selector}\n  template:\n    \
+         metadata: {{labels: {{app: {name}}}}}\n    spec: {{containers: [{{name: main, image: shop/main}}], \
+         {pod_spec_fields}}}\n"
     )
 }
 

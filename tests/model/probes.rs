@@ -19,8 +19,8 @@ const FAULT_TIME_S: f64 = 20.0;
 /// The measuring script's sleep between two etcd puts, in seconds.
 const PUT_INTERVAL_S: f64 = 0.020;
 
-/// A control plane of `members` nodes whose etcd leader gets `signal`, with one put to each member every 20 ms. `keep_api_servers`
-/// says whether the API servers, which watch etcd, keep running.
+/// A control plane of `members` nodes whose etcd leader gets `signal`, with one put to each member every 20 ms.
+/// `keep_api_servers` says whether the API servers, which watch etcd, keep running.
 fn leader_stop_scenario(members: u32, signal: &str, keep_api_servers: bool, etcd_toml: &str) -> Scenario {
     let stops = |master| {
         format!(

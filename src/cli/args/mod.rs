@@ -35,7 +35,8 @@ static VERSION_TEXT: LazyLock<String> =
 
 /// Simulate a Kubernetes upgrade to prove or refute that it is zero-downtime
 #[derive(Debug, Parser)]
-#[command(name = "rollproof", version = VERSION_TEXT.as_str(), max_term_width = 80, after_help = examples::ROOT_HELP_EXAMPLES)]
+#[command(name = "rollproof", version = VERSION_TEXT.as_str(), max_term_width = 80)]
+#[command(after_help = examples::ROOT_HELP_EXAMPLES)]
 pub(crate) struct Args {
     #[command(subcommand)]
     pub(crate) command: Command,
@@ -175,11 +176,11 @@ pub(crate) struct ImportArgs {
     pub(crate) sources: ManifestSources,
 
     /// Kubernetes version to upgrade to, such as 1.34 [default: next minor version]
-    #[arg(long, env = "ROLLPROOF_TO", value_name = "VERSION", help_heading = simulation::SCENARIO_HELP_HEADING)]
+    #[arg(long, env = "ROLLPROOF_TO", value_name = "VERSION", help_heading = simulation::SCENARIO_HEADING)]
     pub(crate) to: Option<String>,
 
     /// Upgrade strategy (see `rollproof list strategies`) [default: detected from the input]
-    #[arg(long, env = "ROLLPROOF_STRATEGY", value_name = "NAME", help_heading = simulation::SCENARIO_HELP_HEADING)]
+    #[arg(long, env = "ROLLPROOF_STRATEGY", value_name = "NAME", help_heading = simulation::SCENARIO_HEADING)]
     pub(crate) strategy: Option<String>,
 
     /// Import only these namespaces (comma-separated)

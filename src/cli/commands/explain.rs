@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use rollproof::prove::explain::steps;
+use rollproof::prove::explain::{Step, steps};
 use rollproof::prove::review;
 use rollproof::report::explain_text;
 use rollproof::report::safe::escaped;
@@ -70,7 +70,7 @@ pub(crate) fn run_explain_command(
     let page = match args.output {
         OutputFormat::Text => explain_text::render(&finished.outcome, &chains, terminal.color_and_width()),
         OutputFormat::Json => {
-            let step = |step: &rollproof::prove::explain::Step| json!({ "depth": step.depth, "text": step.text, "reference": step.reference });
+            let step = |step: &Step| json!({ "depth": step.depth, "text": step.text, "reference": step.reference });
             let chain = |(reason, steps): &(sim::outcome::Reason, Vec<_>)| {
                 let steps: Vec<Json> = steps.iter().map(step).collect();
                 json!({ "law": reason.law, "at_s": reason.at_s, "message": reason.message, "steps": steps })

@@ -73,7 +73,8 @@ impl StageProgress {
         StageProgress { bar, is_visible, stage_state: Mutex::default() }
     }
 
-    /// Reports that `done` out of `total` items of stage `stage_name` are complete. `total` is 0 if the total is unknown.
+    /// Reports that `done` out of `total` items of stage `stage_name` are complete. `total` is 0 if the total is
+    /// unknown.
     pub(crate) fn set_stage_progress(&self, stage_name: &str, done: u64, total: u64) {
         let (mut course, passed) = (self.lock_state(), self.bar.elapsed());
         let figures = match (done, total) {

@@ -1,4 +1,4 @@
-//! The files that commands write: results, journals, shards, baselines and patches.
+//! The files that commands write: results, journals, shards and baselines.
 
 pub(super) mod baseline;
 pub(super) mod files;

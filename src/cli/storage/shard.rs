@@ -99,8 +99,8 @@ pub(crate) fn finish_shard(
     folder.write(METADATA_FILE, json::render(metadata).as_bytes())?;
     let path = folder.path().to_string_lossy().into_owned();
     terminal.print(&format!(
-        "shard {} of {} finished: {completed_work_summary} saved in {}\nrun `rollproof merge` to combine the shards when all have \
-         finished\n",
+        "shard {} of {} finished: {completed_work_summary} saved in {}\nrun `rollproof merge` to combine the shards \
+         when all have finished\n",
         metadata.part,
         metadata.of,
         escaped(&path)

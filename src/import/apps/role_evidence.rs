@@ -29,19 +29,19 @@ const STATEFUL_PRODUCTS: [StatefulProductMarkers; 2] = [
     StatefulProductMarkers {
         role: WorkloadRole::QuorumMember,
         description: "a quorum system",
-        name_keywords: "etcd zookeeper vault openbao consul kafka redpanda nats cockroach cockroachdb galera sentinel keeper \
-                tikv rqlite",
+        name_keywords: "etcd zookeeper vault openbao consul kafka redpanda nats cockroach cockroachdb galera sentinel \
+                keeper tikv rqlite",
         ports: &[2181, 2379, 2380, 2888, 4222, 8201, 8300, 9092, 26257, 26379],
         env_vars: &["ZOO_MY_ID", "KAFKA_BROKER_ID", "KAFKA_NODE_ID"],
     },
     StatefulProductMarkers {
         role: WorkloadRole::DataStore,
         description: "a data store",
-        name_keywords: "postgres postgresql postgis pgvector timescaledb spilo mysql mysqld mariadb percona mssql sqlserver \
-                redis redisslave valkey keydb dragonfly memcached hazelcast mongo mongod mongodb cassandra scylla \
-                couchbase elasticsearch opensearch solr meilisearch typesense clickhouse neo4j qdrant weaviate milvus \
-                rabbitmq activemq artemis pulsar mosquitto emqx minio seaweedfs ceph nfs openldap prometheus loki \
-                tempo ingester",
+        name_keywords: "postgres postgresql postgis pgvector timescaledb spilo mysql mysqld mariadb percona mssql \
+                sqlserver redis redisslave valkey keydb dragonfly memcached hazelcast mongo mongod mongodb cassandra \
+                scylla couchbase elasticsearch opensearch solr meilisearch typesense clickhouse neo4j qdrant weaviate \
+                milvus rabbitmq activemq artemis pulsar mosquitto emqx minio seaweedfs ceph nfs openldap prometheus \
+                loki tempo ingester",
         ports: &[1433, 1521, 1883, 3306, 5432, 5672, 5984, 6379, 7687, 8983, 9042, 9300, 11211, 27017, 61616],
         env_vars: &["PGDATA", "POSTGRES_INITDB_ARGS", "MYSQL_ROOT_PASSWORD", "MARIADB_ROOT_PASSWORD"],
     },

@@ -13,7 +13,8 @@ use crate::import::objects::kinds::Kind;
 use crate::import::output::tables::{Sourced, UnsupportedField, toml_string};
 use crate::import::syntax::tree::YamlRef;
 
-/// KEDA's default `maxReplicaCount`. An HPA must give its maximum. Source: KEDA documentation, ScaledObject specification.
+/// KEDA's default `maxReplicaCount`. An HPA must give its maximum. Source: KEDA documentation, ScaledObject
+/// specification.
 const DEFAULT_MAX_REPLICAS: u32 = 100;
 
 /// Returns the name of the workload that serves the resource metrics API.

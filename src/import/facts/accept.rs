@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::{FactsFile, did_you_mean_hint};
 use crate::config::escaped;
 use crate::import::message::Message;
-use crate::import::output::gaps::ReportedUnsimulatedInput;
+use crate::import::output::gaps::ReportedGap;
 use crate::import::output::tables::{ScenarioTable, toml_string};
 
 /// The id prefixes of the findings that can be accepted.
@@ -19,7 +19,7 @@ impl FactsFile {
     pub(crate) fn add_accepted_issue_ids(
         &self,
         top_level_table: &mut ScenarioTable,
-        gaps: &[ReportedUnsimulatedInput],
+        gaps: &[ReportedGap],
         workloads: &[String],
     ) -> Vec<Message> {
         let Some(first) = self.accepted_issues.first() else { return Vec::new() };

@@ -1,4 +1,4 @@
-//! Extracts objects from documents and lists, and applies the namespace, label and exclusion filters.
+//! Kubernetes objects: extracts them from documents and lists, classifies, filters and indexes them.
 
 pub(super) mod kinds;
 pub(super) mod lookup;

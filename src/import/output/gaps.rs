@@ -40,7 +40,7 @@ pub(crate) struct Gap<L = Location> {
 }
 
 /// A gap (unsimulated input) whose location is formatted for output.
-pub(crate) type ReportedUnsimulatedInput = Gap<Option<String>>;
+pub(crate) type ReportedGap = Gap<Option<String>>;
 
 impl Gap {
     /// Creates a gap (unsimulated input) located at the start of `object`.
@@ -85,7 +85,7 @@ pub(crate) fn gap_id_prefix_for_warning(message: &Message) -> Option<&'static st
     }
 }
 
-fn gap_from_warning(message: &Message) -> Option<ReportedUnsimulatedInput> {
+fn gap_from_warning(message: &Message) -> Option<ReportedGap> {
     let subject = strip_line_and_column(&message.place);
     Some(Gap {
         id: replace_shell_special_chars(&format!(
@@ -115,7 +115,7 @@ pub(crate) fn collect_gaps(
     tables: &[ScenarioTable],
     file_names: &[String],
     filters: &Wanted,
-) -> Vec<ReportedUnsimulatedInput> {
+) -> Vec<ReportedGap> {
     // `--selector` leaves out workloads on purpose, but keeps their Services.
     let is_wanted = |gap: &&Gap| filters.selector.is_none() || !gap.id.starts_with(NO_PODS_GAP_ID_PREFIX);
     let in_objects = tables.iter().flat_map(|table| &table.unsimulated_inputs).filter(is_wanted).cloned();
@@ -125,11 +125,11 @@ pub(crate) fn collect_gaps(
         fix,
         location: Some(format_location(location, file_names)),
     };
-    let mut by_id: BTreeMap<String, (ReportedUnsimulatedInput, usize)> = BTreeMap::new();
+    let mut by_id: BTreeMap<String, (ReportedGap, usize)> = BTreeMap::new();
     for gap in messages.iter().filter_map(gap_from_warning).chain(in_objects.map(located)) {
         by_id.entry(gap.id.clone()).and_modify(|(_, more)| *more += 1).or_insert((gap, 0));
     }
-    let merged = |(gap, more): (ReportedUnsimulatedInput, usize)| match more {
+    let merged = |(gap, more): (ReportedGap, usize)| match more {
         0 => gap,
         _ => Gap { message: format!("{} (and {more} more like it)", gap.message), ..gap },
     };
@@ -137,7 +137,7 @@ pub(crate) fn collect_gaps(
 }
 
 /// Renders the unsimulated input as `[[gap]]` tables in TOML.
-pub(crate) fn render_gaps_as_toml(gaps: &[ReportedUnsimulatedInput]) -> String {
+pub(crate) fn render_gaps_as_toml(gaps: &[ReportedGap]) -> String {
     let mut text = String::new();
     for Gap { id, message, fix, location } in gaps {
         text.push_str("\n[[gap]]\n");

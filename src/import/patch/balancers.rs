@@ -165,7 +165,10 @@ impl<'a> PatchPlanner<'_, 'a> {
         };
         let config = find_gke_backend_config(&backend.service, self.input.object_index).ok_or_else(|| {
             let service = backend.service.display_name();
-            format!("Set spec.{field} in a BackendConfig, and name it in the annotation cloud.google.com/backend-config of {service}.")
+            format!(
+                "Set spec.{field} in a BackendConfig, and name it in the annotation \
+                cloud.google.com/backend-config of {service}."
+            )
         })?;
         Ok(PlannedEdits::for_object(config, [Edit::set(FieldPath::new("spec").join(&field), value, reason)]))
     }

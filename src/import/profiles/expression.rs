@@ -82,8 +82,8 @@ impl<'a> ExprVariables<'a> {
     }
 }
 
-/// Adds the values at `path` below `yaml`. A key may contain dots. In a list, a step selects an item by its index or its
-/// `name`, or else applies to every item. In a text, the rest of the path is the key of a `key: value` line.
+/// Adds the values at `path` below `yaml`. A key may contain dots. In a list, a step selects an item by its index or
+/// its `name`, or else applies to every item. In a text, the rest of the path is the key of a `key: value` line.
 fn collect_values_at_path<'a>(yaml: YamlRef<'a>, path: &[String], found: &mut Vec<ExprValue<'a>>) {
     let Some(step) = path.first() else { return found.push(ExprValue::Node(yaml)) };
     match &yaml.node.value {

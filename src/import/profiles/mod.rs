@@ -13,7 +13,7 @@ mod matcher;
 pub(super) mod network;
 mod operator_rule;
 mod parse;
-mod products;
+pub(super) mod products;
 mod query;
 mod roles;
 mod scenario_keys;

@@ -27,8 +27,8 @@ pub struct Input {
     pub context: Option<String>,
     /// Whether to render paths that are kustomizations or Helm charts with `kustomize` or `helm`.
     pub render: bool,
-    /// The facts file. Without one, a [`FACTS_FILE`](crate::import::FACTS_FILE) among `paths` or directly in one of their
-    /// directories is read.
+    /// The facts file. Without one, a [`FACTS_FILE`](crate::import::FACTS_FILE) among `paths` or directly in one of
+    /// their directories is read.
     pub facts: Option<PathBuf>,
     /// Product profiles to use in addition to the shipped ones.
     pub profiles: Vec<PathBuf>,

@@ -399,7 +399,7 @@ fn is_device(_: fs::FileType) -> bool {
     false
 }
 
-/// Returns the objects that pass the filters, sorted by [`ObjectId`] so that the order of the files does not affect the
+/// Returns the objects that pass the filters, sorted by `ObjectId` so that the order of the files does not affect the
 /// scenario. Several definitions of one object stay in file order.
 pub(crate) fn filtered_sorted_objects<'a>(files: &'a Files, filters: &Wanted) -> Vec<Object<'a>> {
     let mut all = FlattenedObjects::from_documents(&files.documents).objects;

@@ -1,8 +1,8 @@
 //! Extends a workload's problem to the workloads that are configured like it.
 //!
 //! Some problems need bad timing, such as the eviction of both replicas of a workload without a PodDisruptionBudget. A
-//! small cluster is simulated on enough seeds to show them for every workload. In a large cluster, each of the few seeds
-//! shows them for other workloads, so fixing only those would leave advice that fails on the next seed.
+//! small cluster is simulated on enough seeds to show them for every workload. In a large cluster, each of the few
+//! seeds shows them for other workloads, so fixing only those would leave advice that fails on the next seed.
 
 use std::collections::BTreeMap;
 

@@ -27,8 +27,8 @@ const MIN_CONTROL_RUNS: usize = 6;
 /// The most control runs (same faults, no upgrade) per Kubernetes version, not counting additional runs for specific
 /// workloads.
 const MAX_CONTROL_RUNS: usize = 48;
-/// How many of a workload's nodes get their own control run (same faults, no upgrade) if the default control runs may have
-/// injected the fault only into other nodes.
+/// How many of a workload's nodes get their own control run (same faults, no upgrade) if the default control runs may
+/// have injected the fault only into other nodes.
 const MAX_CONTROL_RUN_NODES_PER_WORKLOAD: u32 = 4;
 /// Time from the start of a control run (same faults, no upgrade) to its first fault.
 const CONTROL_RUN_WARM_UP: Span = Span::mins(2);

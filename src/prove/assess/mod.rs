@@ -1,4 +1,4 @@
-//! Evaluates the runs of a proof: objectives, control runs, flaws and residual risks.
+//! Evaluates the runs of a proof: objectives, control runs and the classification of risks.
 
 pub(super) mod classify;
 mod control;

@@ -326,7 +326,8 @@ impl Window {
         }
     }
 
-    /// Replaces an estimated vulnerable time of zero with `known_duration`, a duration for which a fault is known to cause harm.
+    /// Replaces an estimated vulnerable time of zero with `known_duration`, a duration for which a fault is known to
+    /// cause harm.
     fn with_known_vulnerable_time(self, known_duration: Span) -> Window {
         let window_s = if self.hits == 0 { known_duration.as_secs_f64() } else { self.window_s };
         let [low, high] = self.window_interval_s;
@@ -451,5 +452,5 @@ const fn why_harm_is_unavoidable(example: &ViolatingRun) -> &'static str {
     }
 }
 
-const MANAGED_CONTROL_PLANE_EXPLANATION: &str = "The fault delays endpoint updates while a node is drained. The input does not describe \
-    this managed control plane, so its size and failover times are assumptions.";
+const MANAGED_CONTROL_PLANE_EXPLANATION: &str = "The fault delays endpoint updates while a node is drained. The input \
+    does not describe this managed control plane, so its size and failover times are assumptions.";

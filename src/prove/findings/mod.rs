@@ -1,7 +1,7 @@
 //! Findings: the problems of a run by workload, each with its root cause and its fix.
 //!
-//! A blocked upgrade ends early and so hides what the remaining drains would do. It is therefore simulated again without
-//! its blockers, and the findings of both runs are reported together.
+//! A blocked upgrade ends early and so hides what the remaining drains would do. It is therefore simulated again
+//! without its blockers, and the findings of both runs are reported together.
 
 mod diagnosis;
 pub(super) mod operators;

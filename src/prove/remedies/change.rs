@@ -91,7 +91,8 @@ pub(crate) const READINESS_PROBE_SETTING: TunableSetting = TunableSetting {
 };
 pub(crate) const READINESS_PERIOD: TunableSetting = TunableSetting {
     key: "readiness.period",
-    effect: "makes a terminating pod unready within its lameduck period, so that kube-proxy flushes its conntrack entries",
+    effect: "makes a terminating pod unready within its lameduck period, so that kube-proxy flushes its conntrack \
+        entries",
     cost: "more probes",
     manifest_field: "spec.template.spec.containers[].readinessProbe.periodSeconds",
 };

@@ -143,8 +143,8 @@ impl AssumptionReview {
         })
     }
 
-    /// Checks whether assumed infrastructure alone caused a violation in the finished run `first_run`, starting with its
-    /// seed.
+    /// Checks whether assumed infrastructure alone caused a violation in the finished run `first_run`, starting with
+    /// its seed.
     fn from_run(
         plan: &Scenario,
         first_run: &Finished,
@@ -192,8 +192,8 @@ impl AssumptionReview {
         benign.map_or(Cow::Borrowed(plan), Cow::Owned)
     }
 
-    /// Lists the unsimulated input and assumed values of `simulated_scenario`. If the `simulated_verdict` verdict is `holds`, also tests
-    /// whether worse values would change that verdict.
+    /// Lists the unsimulated input and assumed values of `simulated_scenario`. If the `simulated_verdict` verdict is
+    /// `holds`, also tests whether worse values would change that verdict.
     pub(super) fn caveats(
         &self,
         simulated_scenario: &Scenario,

@@ -21,8 +21,8 @@ const PLOT_X_RANGE_PX: (i32, i32) = (84, 790);
 const VARIANT_LIST_LEFT_PX: i32 = 840;
 const PLOT_HEIGHT_PX: i32 = 420;
 const RANK_BADGE_RADIUS_PX: i32 = 12;
-pub(in crate::report) const TEXT_FONT_SIZE_PX: i32 = 17;
-pub(in crate::report) const NOTE_FONT_SIZE_PX: i32 = 15;
+pub(in crate::report) const TEXT_FONT_PX: i32 = 17;
+pub(in crate::report) const NOTE_FONT_PX: i32 = 15;
 const LINE_HEIGHT_PX: i32 = 18;
 /// The maximum number of variants that are numbered and listed. The remaining variants are drawn as plain dots.
 const MAX_LISTED_VARIANTS: usize = 24;
@@ -120,7 +120,7 @@ fn draw_chart(comparison: &Comparison, top: i32) -> Canvas {
         LegendEntry::new(Swatch::Ring, BLUE, "recommended"),
         LegendEntry::new(Swatch::Bar, MUTED_TEXT_COLOR, "5th to 95th percentile of the duration"),
     ];
-    legend::draw_row(&mut canvas, SIDE_MARGIN_PX, top + 12, &items, NOTE_FONT_SIZE_PX);
+    legend::draw_row(&mut canvas, SIDE_MARGIN_PX, top + 12, &items, NOTE_FONT_PX);
     let list_bottom = draw_variant_list(&mut canvas, comparison, top + 50);
     let y = (top + 70, (top + 70 + PLOT_HEIGHT_PX).max(list_bottom - 50));
     canvas.height = y.1 + 64;
@@ -147,7 +147,7 @@ fn draw_chart(comparison: &Comparison, top: i32) -> Canvas {
     }
     if points.is_empty() {
         let middle = ((PLOT_X_RANGE_PX.0 + PLOT_X_RANGE_PX.1) / 2, (y.0 + y.1) / 2 - 14);
-        canvas.text(middle, "No variant completes the upgrade.", TEXT_FONT_SIZE_PX, MUTED_TEXT_COLOR, Align::Middle);
+        canvas.text(middle, "No variant completes the upgrade.", TEXT_FONT_PX, MUTED_TEXT_COLOR, Align::Middle);
     }
     draw_badges(&mut canvas, comparison, &points, y.0, y.1);
     canvas
@@ -161,7 +161,7 @@ fn draw_axes(canvas: &mut Canvas, x_axis: &ZeroBasedAxis, y_axis: &ZeroBasedAxis
         canvas.text(
             (PLOT_X_RANGE_PX.0 - 16, y_axis.pixel(tick)),
             &format!("{tick:.decimals$}"),
-            NOTE_FONT_SIZE_PX,
+            NOTE_FONT_PX,
             MUTED_TEXT_COLOR,
             Align::End,
         );
@@ -171,7 +171,7 @@ fn draw_axes(canvas: &mut Canvas, x_axis: &ZeroBasedAxis, y_axis: &ZeroBasedAxis
         canvas.text(
             (x_axis.pixel(tick), bottom + 26),
             &time_label(tick),
-            NOTE_FONT_SIZE_PX,
+            NOTE_FONT_PX,
             MUTED_TEXT_COLOR,
             Align::Middle,
         );
@@ -181,11 +181,11 @@ fn draw_axes(canvas: &mut Canvas, x_axis: &ZeroBasedAxis, y_axis: &ZeroBasedAxis
         AXIS_LINE_COLOR,
         1,
     );
-    canvas.bold_text((SIDE_MARGIN_PX, top - 24), title, TEXT_FONT_SIZE_PX, PRIMARY_TEXT_COLOR, Align::Start);
+    canvas.bold_text((SIDE_MARGIN_PX, top - 24), title, TEXT_FONT_PX, PRIMARY_TEXT_COLOR, Align::Start);
     canvas.bold_text(
         (PLOT_X_RANGE_PX.1, bottom + 50),
         "Duration (median)",
-        TEXT_FONT_SIZE_PX,
+        TEXT_FONT_PX,
         PRIMARY_TEXT_COLOR,
         Align::End,
     );
@@ -211,7 +211,7 @@ fn draw_badge(canvas: &mut Canvas, x: i32, y: i32, index: usize, status: Variant
         canvas.ring((x, y), RANK_BADGE_RADIUS_PX + 3, BLUE);
     }
     let ink = if status == VariantStatus::Inconclusive { PRIMARY_TEXT_COLOR } else { WHITE };
-    canvas.bold_text((x, y + 1), &(index + 1).to_string(), NOTE_FONT_SIZE_PX, ink, Align::Middle);
+    canvas.bold_text((x, y + 1), &(index + 1).to_string(), NOTE_FONT_PX, ink, Align::Middle);
 }
 
 /// Draws each variant's rank badge on its point or, if other points are close, beside it at the end of a line.
@@ -250,8 +250,8 @@ fn draw_variant_list(canvas: &mut Canvas, comparison: &Comparison, top: i32) -> 
     for (index, row) in comparison.rows.iter().enumerate().take(MAX_LISTED_VARIANTS) {
         let status = VariantStatus::for_ranked_variant(comparison, index);
         draw_badge(canvas, VARIANT_LIST_LEFT_PX, y + LINE_HEIGHT_PX / 2, index, status);
-        for line in wrap_name(&row.label, CHART_WIDTH_PX - left - 8, TEXT_FONT_SIZE_PX) {
-            canvas.text((left, y), &line, TEXT_FONT_SIZE_PX, PRIMARY_TEXT_COLOR, Align::Start);
+        for line in wrap_name(&row.label, CHART_WIDTH_PX - left - 8, TEXT_FONT_PX) {
+            canvas.text((left, y), &line, TEXT_FONT_PX, PRIMARY_TEXT_COLOR, Align::Start);
             y += LINE_HEIGHT_PX;
         }
         let figures = match row.completed {
@@ -265,14 +265,14 @@ fn draw_variant_list(canvas: &mut Canvas, comparison: &Comparison, top: i32) -> 
                 )
             }
         };
-        canvas.text((left, y), &figures, NOTE_FONT_SIZE_PX, MUTED_TEXT_COLOR, Align::Start);
+        canvas.text((left, y), &figures, NOTE_FONT_PX, MUTED_TEXT_COLOR, Align::Start);
         y += LINE_HEIGHT_PX + 8;
     }
     if let more @ 1.. = comparison.rows.len().saturating_sub(MAX_LISTED_VARIANTS) {
         canvas.text(
             (left, y),
             &format!("and {}", counted(more as u64, "more variant")),
-            NOTE_FONT_SIZE_PX,
+            NOTE_FONT_PX,
             MUTED_TEXT_COLOR,
             Align::Start,
         );

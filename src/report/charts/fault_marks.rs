@@ -1,6 +1,6 @@
 //! Marks injected faults on the timeline: a vertical line through all panels, with the fault's name above it.
 
-use super::panels::{PanelArea, SMALL_FONT_SIZE_PX, TimeAxis};
+use super::panels::{PanelArea, SMALL_FONT_PX, TimeAxis};
 use crate::base::DynSort;
 use crate::report::charts::canvas::{Align, Canvas, text_width, truncate_to};
 use crate::report::charts::palette::VERMILLION;
@@ -25,8 +25,8 @@ pub(crate) fn draw_fault_markers(canvas: &mut Canvas, axis: &TimeAxis, panels: P
     for same_time in marks.chunk_by(|one, next| one.0 == next.0) {
         let (x, first) = same_time[0];
         let more = if same_time.len() > 1 { format!(" and {} more", same_time.len() - 1) } else { String::new() };
-        let name = truncate_to(&format!("fault: {first}{more}"), MAX_FAULT_LABEL_WIDTH_PX, SMALL_FONT_SIZE_PX, true);
-        let width = text_width(&name, SMALL_FONT_SIZE_PX, true);
+        let name = truncate_to(&format!("fault: {first}{more}"), MAX_FAULT_LABEL_WIDTH_PX, SMALL_FONT_PX, true);
+        let width = text_width(&name, SMALL_FONT_PX, true);
         let left = if x + FAULT_LABEL_GAP_PX + width <= axis.right {
             x + FAULT_LABEL_GAP_PX
         } else {
@@ -39,7 +39,7 @@ pub(crate) fn draw_fault_markers(canvas: &mut Canvas, axis: &TimeAxis, panels: P
             canvas.bold_text(
                 (left, panels.top - FAULT_LABEL_ROW_HEIGHT_PX / 2 - 1),
                 &name,
-                SMALL_FONT_SIZE_PX,
+                SMALL_FONT_PX,
                 VERMILLION,
                 Align::Start,
             );

@@ -10,7 +10,7 @@ use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{BLUE, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, PRIMARY_TEXT_COLOR, SKY_BLUE, VERMILLION};
 use crate::fidelity::report::{Family, Figure, Setting, Verdict};
 use crate::fidelity::row::Unit;
-use crate::report::charts::panels::{LABEL_FONT_SIZE_PX, SMALL_FONT_SIZE_PX};
+use crate::report::charts::panels::{LABEL_FONT_PX, SMALL_FONT_PX};
 use crate::report::figures::counted;
 
 const CHART_WIDTH_PX: i32 = 1200;
@@ -80,11 +80,11 @@ fn plot_title(family: &Family) -> String {
 }
 
 fn draw_experiment_setting(canvas: &mut Canvas, top: i32, setting: &Setting) {
-    let params = truncate_to(&setting.params, CONTENT_X_RANGE_PX.1 - CONTENT_X_RANGE_PX.0, LABEL_FONT_SIZE_PX, true);
+    let params = truncate_to(&setting.params, CONTENT_X_RANGE_PX.1 - CONTENT_X_RANGE_PX.0, LABEL_FONT_PX, true);
     canvas.bold_text(
         (CONTENT_X_RANGE_PX.0, top + HEADING_HEIGHT_PX / 2),
         &params,
-        LABEL_FONT_SIZE_PX,
+        LABEL_FONT_PX,
         PRIMARY_TEXT_COLOR,
         Align::Start,
     );
@@ -95,8 +95,8 @@ fn draw_experiment_setting(canvas: &mut Canvas, top: i32, setting: &Setting) {
 
 /// Draws the row of one metric, vertically centred on `y`.
 fn draw_metric_row(canvas: &mut Canvas, y: i32, row: &Figure) {
-    let name = truncate_to(&row.name, AXIS_X_RANGE_PX.0 - CONTENT_X_RANGE_PX.0 - 80, LABEL_FONT_SIZE_PX, false);
-    canvas.text((CONTENT_X_RANGE_PX.0 + 12, y), &name, LABEL_FONT_SIZE_PX, PRIMARY_TEXT_COLOR, Align::Start);
+    let name = truncate_to(&row.name, AXIS_X_RANGE_PX.0 - CONTENT_X_RANGE_PX.0 - 80, LABEL_FONT_PX, false);
+    canvas.text((CONTENT_X_RANGE_PX.0 + 12, y), &name, LABEL_FONT_PX, PRIMARY_TEXT_COLOR, Align::Start);
     canvas.line((AXIS_X_RANGE_PX.0, y), (AXIS_X_RANGE_PX.1, y), GRID_LINE_COLOR);
     let (word, ink) = match row.verdict {
         Verdict::Fits => ("fits", GREEN),
@@ -105,14 +105,14 @@ fn draw_metric_row(canvas: &mut Canvas, y: i32, row: &Figure) {
         Verdict::NotJudged => ("excluded", MUTED_TEXT_COLOR),
         Verdict::Fitted => ("calibrated", MUTED_TEXT_COLOR),
     };
-    canvas.bold_text((CONTENT_X_RANGE_PX.1, y), word, SMALL_FONT_SIZE_PX, ink, Align::End);
+    canvas.bold_text((CONTENT_X_RANGE_PX.1, y), word, SMALL_FONT_PX, ink, Align::End);
     let shown = row.measured.iter().copied().chain([row.low, row.high, row.median]).flatten();
     let (from, to) = shown.fold((f64::INFINITY, f64::NEG_INFINITY), |(low, high), x| (low.min(x), high.max(x)));
     if from > to {
         canvas.text(
             (AXIS_X_RANGE_PX.0 + 6, y),
             "never occurred, in measurements or in simulation",
-            SMALL_FONT_SIZE_PX,
+            SMALL_FONT_PX,
             MUTED_TEXT_COLOR,
             Align::Start,
         );
@@ -137,12 +137,12 @@ fn draw_metric_row(canvas: &mut Canvas, y: i32, row: &Figure) {
         Unit::Count => format!("{value:.0}"),
         Unit::Seconds => format!("{value:.3} s"),
     };
-    canvas.text((AXIS_X_RANGE_PX.0 - 12, y), &end(from), SMALL_FONT_SIZE_PX, MUTED_TEXT_COLOR, Align::End);
+    canvas.text((AXIS_X_RANGE_PX.0 - 12, y), &end(from), SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::End);
     let never = row.measured.iter().filter(|value| value.is_none()).count();
     let last = (to > from).then(|| end(to));
     let never = (never > 0).then(|| format!("{never} absent"));
     let told: Vec<String> = last.into_iter().chain(never).collect();
-    canvas.text((AXIS_X_RANGE_PX.1 + 12, y), &told.join(", "), SMALL_FONT_SIZE_PX, MUTED_TEXT_COLOR, Align::Start);
+    canvas.text((AXIS_X_RANGE_PX.1 + 12, y), &told.join(", "), SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::Start);
 }
 
 /// The x coordinate of a value on an axis that spans `from` to `to`, or the middle of the axis if they are equal.

@@ -1,7 +1,7 @@
 //! A heat map of a comparison with two factors: one cell for each combination, shaded by its duration.
 
 use super::canvas::{Align, Canvas, DrawError, truncate_to};
-use super::compare_plot::{NOTE_FONT_SIZE_PX, TEXT_FONT_SIZE_PX, TITLE_HEIGHT_PX, draw_title, wrap_name};
+use super::compare_plot::{NOTE_FONT_PX, TEXT_FONT_PX, TITLE_HEIGHT_PX, draw_title, wrap_name};
 use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{BLUE, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, PRIMARY_TEXT_COLOR, VERMILLION};
 use crate::prove::compare::Comparison;
@@ -72,20 +72,19 @@ fn draw_heat_map(comparison: &Comparison, top: i32) -> Option<Canvas> {
         LegendEntry::new(Swatch::Hatched, VERMILLION, "violates an objective"),
         LegendEntry::new(Swatch::Solid, ORANGE.with_opacity(35), "inconclusive"),
     ];
-    legend::draw_row(&mut canvas, SIDE_MARGIN_PX, top + 12, &items, NOTE_FONT_SIZE_PX);
+    legend::draw_row(&mut canvas, SIDE_MARGIN_PX, top + 12, &items, NOTE_FONT_PX);
     let width = (CHART_WIDTH_PX - SIDE_MARGIN_PX - CELL_GRID_LEFT_PX) / columns.values.len() as i32;
-    let heading =
-        truncate_to(&columns.name, CHART_WIDTH_PX - SIDE_MARGIN_PX - CELL_GRID_LEFT_PX, TEXT_FONT_SIZE_PX, true);
+    let heading = truncate_to(&columns.name, CHART_WIDTH_PX - SIDE_MARGIN_PX - CELL_GRID_LEFT_PX, TEXT_FONT_PX, true);
     canvas.bold_text(
         ((CELL_GRID_LEFT_PX + CHART_WIDTH_PX - SIDE_MARGIN_PX) / 2, top + 46),
         &heading,
-        TEXT_FONT_SIZE_PX,
+        TEXT_FONT_PX,
         PRIMARY_TEXT_COLOR,
         Align::Middle,
     );
-    let name = wrap_name(&rows.name, CELL_GRID_LEFT_PX - SIDE_MARGIN_PX - 40, TEXT_FONT_SIZE_PX);
+    let name = wrap_name(&rows.name, CELL_GRID_LEFT_PX - SIDE_MARGIN_PX - 40, TEXT_FONT_PX);
     let values = |factor: &Factor, width| -> Vec<Vec<String>> {
-        factor.values.iter().map(|value| wrap_name(value, width, TEXT_FONT_SIZE_PX)).collect()
+        factor.values.iter().map(|value| wrap_name(value, width, TEXT_FONT_PX)).collect()
     };
     let (across, down) =
         (values(columns, width - 3 * CELL_GAP_PX), values(rows, CELL_GRID_LEFT_PX - SIDE_MARGIN_PX - 14));
@@ -96,7 +95,7 @@ fn draw_heat_map(comparison: &Comparison, top: i32) -> Option<Canvas> {
         canvas.bold_text(
             (CELL_GRID_LEFT_PX - 14, cells_top - 16 - above * LINE_HEIGHT_PX),
             line,
-            TEXT_FONT_SIZE_PX,
+            TEXT_FONT_PX,
             PRIMARY_TEXT_COLOR,
             Align::End,
         );
@@ -126,7 +125,7 @@ fn draw_heat_map(comparison: &Comparison, top: i32) -> Option<Canvas> {
 fn draw_label(canvas: &mut Canvas, x: i32, y: i32, lines: &[String], align: Align) {
     let top = y - (lines.len() as i32 - 1) * LINE_HEIGHT_PX / 2;
     lines.iter().zip(0..).for_each(|(line, at)| {
-        canvas.text((x, top + at * LINE_HEIGHT_PX), line, TEXT_FONT_SIZE_PX, PRIMARY_TEXT_COLOR, align)
+        canvas.text((x, top + at * LINE_HEIGHT_PX), line, TEXT_FONT_PX, PRIMARY_TEXT_COLOR, align)
     });
 }
 
@@ -162,14 +161,14 @@ fn draw_cell(canvas: &mut Canvas, comparison: &Comparison, index: usize, CellAre
         false => canvas.path(outline, GRID_LINE_COLOR, 1),
     }
     let middle = (x + width / 2, y + height / 2);
-    let duration = truncate_to(&content::median_duration_text(row), width - CELL_GAP_PX, TEXT_FONT_SIZE_PX + 3, true);
-    canvas.bold_text((middle.0, middle.1 - 9), &duration, TEXT_FONT_SIZE_PX + 3, PRIMARY_TEXT_COLOR, Align::Middle);
+    let duration = truncate_to(&content::median_duration_text(row), width - CELL_GAP_PX, TEXT_FONT_PX + 3, true);
+    canvas.bold_text((middle.0, middle.1 - 9), &duration, TEXT_FONT_PX + 3, PRIMARY_TEXT_COLOR, Align::Middle);
     let note = if status == VariantStatus::Winner { format!("recommended, {note}") } else { note };
-    let note = truncate_to(&format!("#{}: {note}", index + 1), width - CELL_GAP_PX, NOTE_FONT_SIZE_PX, false);
+    let note = truncate_to(&format!("#{}: {note}", index + 1), width - CELL_GAP_PX, NOTE_FONT_PX, false);
     canvas.text(
         (middle.0, middle.1 + 13),
         &note,
-        NOTE_FONT_SIZE_PX,
+        NOTE_FONT_PX,
         if status == VariantStatus::Unsafe { MUTED_TEXT_COLOR } else { PRIMARY_TEXT_COLOR },
         Align::Middle,
     );

@@ -2,7 +2,7 @@
 
 use super::canvas::{Align, Canvas, text_width};
 use super::palette::{AXIS_LINE_COLOR, PRIMARY_TEXT_COLOR, Rgba};
-use crate::report::charts::panels::SMALL_FONT_SIZE_PX;
+use crate::report::charts::panels::SMALL_FONT_PX;
 
 /// The shape of a legend entry's colour sample.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,7 +33,7 @@ impl LegendEntry {
     }
 
     fn width(&self) -> i32 {
-        SWATCH_SIZE_PX + 6 + text_width(&self.text, SMALL_FONT_SIZE_PX, false)
+        SWATCH_SIZE_PX + 6 + text_width(&self.text, SMALL_FONT_PX, false)
     }
 }
 
@@ -50,10 +50,10 @@ pub(crate) fn draw_legend(
     right: i32,
     rows: &[(&str, Vec<LegendEntry>)],
 ) -> i32 {
-    let heads = rows.iter().map(|(head, _)| text_width(head, SMALL_FONT_SIZE_PX, true)).max().unwrap_or_default() + 14;
+    let heads = rows.iter().map(|(head, _)| text_width(head, SMALL_FONT_PX, true)).max().unwrap_or_default() + 14;
     let mut y = top + LEGEND_ROW_HEIGHT_PX / 2;
     for (head, items) in rows.iter().filter(|(_, items)| !items.is_empty()) {
-        canvas.bold_text((left, y), head, SMALL_FONT_SIZE_PX, PRIMARY_TEXT_COLOR, Align::Start);
+        canvas.bold_text((left, y), head, SMALL_FONT_PX, PRIMARY_TEXT_COLOR, Align::Start);
         let mut x = left + heads;
         for item in items {
             if x + item.width() > right && x > left + heads {
@@ -61,7 +61,7 @@ pub(crate) fn draw_legend(
                 y += LEGEND_ROW_HEIGHT_PX;
             }
             draw_swatch(canvas, x, y - SWATCH_SIZE_PX / 2, item);
-            canvas.text((x + SWATCH_SIZE_PX + 6, y), &item.text, SMALL_FONT_SIZE_PX, PRIMARY_TEXT_COLOR, Align::Start);
+            canvas.text((x + SWATCH_SIZE_PX + 6, y), &item.text, SMALL_FONT_PX, PRIMARY_TEXT_COLOR, Align::Start);
             x += item.width() + LEGEND_ENTRY_GAP_PX;
         }
         y += LEGEND_ROW_HEIGHT_PX;

@@ -5,10 +5,10 @@ use super::canvas::{Align, Canvas};
 use super::compare_plot::{draw_title, wrap_name};
 use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{
-    AXIS_LINE_COLOR, BLUE, GRID_LINE_COLOR, MUTED_TEXT_COLOR, PANEL_BACKGROUND_COLOR, PRIMARY_TEXT_COLOR, VERMILLION,
+    AXIS_LINE_COLOR, BLUE, GRID_LINE_COLOR, MUTED_TEXT_COLOR, PANEL_COLOR, PRIMARY_TEXT_COLOR, VERMILLION,
 };
 use crate::prove::compare::{Comparison, Pair};
-use crate::report::charts::panels::{LABEL_FONT_SIZE_PX, SMALL_FONT_SIZE_PX};
+use crate::report::charts::panels::{LABEL_FONT_PX, SMALL_FONT_PX};
 use crate::report::figures::{counted, short_length};
 use crate::report::sections::compare_content::confidence_percent_text;
 
@@ -45,7 +45,7 @@ struct MetricPanel {
 
 fn draw_chart(comparison: &Comparison) -> Canvas {
     let name = |(row, rank): (&crate::prove::compare::Row, usize)| {
-        wrap_name(&format!("#{rank} {}", row.label), VARIANT_NAME_WIDTH_PX, LABEL_FONT_SIZE_PX)
+        wrap_name(&format!("#{rank} {}", row.label), VARIANT_NAME_WIDTH_PX, LABEL_FONT_PX)
     };
     let names: Vec<Vec<String>> = comparison.rows.iter().zip(1..).skip(1).map(name).collect();
     let row_height = (names.iter().map(Vec::len).max().unwrap_or(1) as i32 + 1) * LINE_HEIGHT_PX + 6;
@@ -82,16 +82,10 @@ fn draw_chart(comparison: &Comparison) -> Canvas {
             TOP_MARGIN_PX + row * row_height + (row_height - lines.len() as i32 * LINE_HEIGHT_PX) / 2,
         );
         for line in lines {
-            canvas.text(at, line, LABEL_FONT_SIZE_PX, PRIMARY_TEXT_COLOR, Align::End);
+            canvas.text(at, line, LABEL_FONT_PX, PRIMARY_TEXT_COLOR, Align::End);
             at.1 += LINE_HEIGHT_PX;
         }
-        canvas.text(
-            at,
-            &format!("worse on {} of {seeds}", pair.only.1),
-            SMALL_FONT_SIZE_PX,
-            MUTED_TEXT_COLOR,
-            Align::End,
-        );
+        canvas.text(at, &format!("worse on {} of {seeds}", pair.only.1), SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::End);
     }
     canvas
 }
@@ -109,7 +103,7 @@ impl MetricPanel {
         let ((left, right), range, bottom) =
             (self.x_range, self.axis_half_range_secs(pairs), TOP_MARGIN_PX + row_height * pairs.len() as i32);
         let x = |seconds: f64| left + ((seconds / range + 1.0) / 2.0 * f64::from(right - left)).round() as i32;
-        canvas.fill(left, TOP_MARGIN_PX, right - left, bottom - TOP_MARGIN_PX, PANEL_BACKGROUND_COLOR);
+        canvas.fill(left, TOP_MARGIN_PX, right - left, bottom - TOP_MARGIN_PX, PANEL_COLOR);
         for share in [-1.0, -0.5, 0.0, 0.5, 1.0] {
             let at = x(range * share);
             canvas.line(
@@ -118,9 +112,9 @@ impl MetricPanel {
                 if share == 0.0 { AXIS_LINE_COLOR } else { GRID_LINE_COLOR },
             );
             let tick = format!("{}{}", if share < 0.0 { "-" } else { "" }, short_length((range * share).abs()));
-            canvas.text((at, bottom + 16), &tick, SMALL_FONT_SIZE_PX, MUTED_TEXT_COLOR, Align::Middle);
+            canvas.text((at, bottom + 16), &tick, SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::Middle);
         }
-        canvas.bold_text((left, TOP_MARGIN_PX - 16), self.title, LABEL_FONT_SIZE_PX, PRIMARY_TEXT_COLOR, Align::Start);
+        canvas.bold_text((left, TOP_MARGIN_PX - 16), self.title, LABEL_FONT_PX, PRIMARY_TEXT_COLOR, Align::Start);
         for (pair, row) in pairs.iter().zip(0..) {
             let y = TOP_MARGIN_PX + row * row_height + row_height / 2;
             match (self.interval)(pair) {
@@ -131,7 +125,7 @@ impl MetricPanel {
                 None => canvas.text(
                     (x(0.0) + 8, y),
                     "too few runs to compare",
-                    SMALL_FONT_SIZE_PX,
+                    SMALL_FONT_PX,
                     MUTED_TEXT_COLOR,
                     Align::Start,
                 ),

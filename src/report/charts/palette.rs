@@ -34,7 +34,7 @@ pub(crate) const MUTED_TEXT_COLOR: Rgba = opaque_rgb(0x5b, 0x63, 0x6e);
 pub(crate) const GRID_LINE_COLOR: Rgba = opaque_rgb(0xe3, 0xe6, 0xea);
 /// The colour of panel frames and axis lines.
 pub(crate) const AXIS_LINE_COLOR: Rgba = opaque_rgb(0xa9, 0xb0, 0xb9);
-pub(crate) const PANEL_BACKGROUND_COLOR: Rgba = opaque_rgb(0xf7, 0xf8, 0xfa);
+pub(crate) const PANEL_COLOR: Rgba = opaque_rgb(0xf7, 0xf8, 0xfa);
 
 /// The colour of an upgrade phase: warm while a node drains, blue while it is replaced, green while it rejoins.
 pub(crate) const fn phase_color(phase: StepPhase) -> Rgba {

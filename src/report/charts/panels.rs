@@ -12,10 +12,10 @@ use crate::report::history::lanes::Interval;
 use crate::report::history::series::{ApiHealth, LostRequestBatch, ReadyPodSeries, StepSeries};
 use crate::world::messages::fact::Loss;
 
-pub(crate) const LABEL_FONT_SIZE_PX: i32 = 14;
+pub(crate) const LABEL_FONT_PX: i32 = 14;
 /// Font size of axis labels and notes, in pixels. All font sizes are even, because plotters rounds the half pixels of
 /// odd sizes inconsistently.
-pub(crate) const SMALL_FONT_SIZE_PX: i32 = 12;
+pub(crate) const SMALL_FONT_PX: i32 = 12;
 /// Minimum width of a mark in pixels, so that even the shortest event is visible.
 const MIN_MARK_WIDTH_PX: i32 = 2;
 /// Width of a histogram bar of lost requests, in pixels.
@@ -90,16 +90,16 @@ pub(crate) fn draw_labels(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea,
     let x = axis.left - TICK_LABEL_WIDTH_PX;
     let room = x - 8;
     let apart = if note.is_empty() { 0 } else { 8 };
-    let name = crate::report::charts::canvas::truncate_to(name, room, LABEL_FONT_SIZE_PX, false);
-    canvas.text((x, area.middle() - apart), &name, LABEL_FONT_SIZE_PX, PRIMARY_TEXT_COLOR, Align::End);
+    let name = crate::report::charts::canvas::truncate_to(name, room, LABEL_FONT_PX, false);
+    canvas.text((x, area.middle() - apart), &name, LABEL_FONT_PX, PRIMARY_TEXT_COLOR, Align::End);
     if !note.is_empty() {
-        let note = crate::report::charts::canvas::truncate_to(note, room, SMALL_FONT_SIZE_PX, false);
-        canvas.text((x, area.middle() + apart), &note, SMALL_FONT_SIZE_PX, MUTED_TEXT_COLOR, Align::End);
+        let note = crate::report::charts::canvas::truncate_to(note, room, SMALL_FONT_PX, false);
+        canvas.text((x, area.middle() + apart), &note, SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::End);
     }
 }
 
 fn draw_tick_label(canvas: &mut Canvas, axis: &TimeAxis, y: i32, text: &str) {
-    canvas.text((axis.left - 6, y), text, SMALL_FONT_SIZE_PX, MUTED_TEXT_COLOR, Align::End);
+    canvas.text((axis.left - 6, y), text, SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::End);
 }
 
 /// Draws etcd's failure tolerance: a band while positive, a thin warning line at zero, and red hatching without quorum.
@@ -194,10 +194,10 @@ pub(crate) fn draw_api_clients(canvas: &mut Canvas, axis: &TimeAxis, area: Panel
         let words = crate::report::charts::canvas::truncate_to(
             &format!("{}: {note}", kind.name),
             axis.left - 14,
-            SMALL_FONT_SIZE_PX,
+            SMALL_FONT_PX,
             false,
         );
-        canvas.text((axis.left - 6, top + height / 2), &words, SMALL_FONT_SIZE_PX, MUTED_TEXT_COLOR, Align::End);
+        canvas.text((axis.left - 6, top + height / 2), &words, SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::End);
         canvas.fill(axis.left, top, axis.width(), height, GREEN.with_opacity(40));
         for (stretch, is) in pieces.into_iter().filter(|(_, is)| is.served < is.total) {
             let Some((x, w)) = axis.pixel_span(stretch, MIN_MARK_WIDTH_PX) else { continue };
@@ -291,7 +291,7 @@ pub(crate) fn draw_requests(canvas: &mut Canvas, axis: &TimeAxis, area: PanelAre
         canvas.text(
             ((axis.left + axis.right) / 2, bars.middle()),
             words,
-            LABEL_FONT_SIZE_PX,
+            LABEL_FONT_PX,
             MUTED_TEXT_COLOR,
             Align::Middle,
         );

@@ -3,10 +3,10 @@
 pub use super::canvas::DrawError;
 use super::canvas::{Align, Canvas, truncate_to};
 use super::legend::{self, LegendEntry, Swatch};
-use super::palette::{BLUE, PANEL_BACKGROUND_COLOR, PRIMARY_TEXT_COLOR, VERMILLION};
+use super::palette::{BLUE, PANEL_COLOR, PRIMARY_TEXT_COLOR, VERMILLION};
 use crate::prove::Proof;
 use crate::prove::report::QuietDay;
-use crate::report::charts::panels::{LABEL_FONT_SIZE_PX, SMALL_FONT_SIZE_PX};
+use crate::report::charts::panels::{LABEL_FONT_PX, SMALL_FONT_PX};
 use crate::report::figures::length;
 
 const CHART_WIDTH_PX: i32 = 1200;
@@ -54,7 +54,7 @@ fn draw_chart(proof: &Proof) -> Canvas {
         PLOT_TOP_PX,
         PLOT_RIGHT_PX - PLOT_LEFT_PX,
         ROW_HEIGHT_PX * rows.len() as i32,
-        PANEL_BACKGROUND_COLOR,
+        PANEL_COLOR,
     );
     for (place, day) in rows.iter().enumerate() {
         draw_row(&mut canvas, PLOT_TOP_PX + ROW_HEIGHT_PX * place as i32, day, most);
@@ -63,14 +63,8 @@ fn draw_chart(proof: &Proof) -> Canvas {
 }
 
 fn draw_row(canvas: &mut Canvas, top: i32, day: &QuietDay, axis_max: f64) {
-    let name = truncate_to(&day.faults, PLOT_LEFT_PX - 50, LABEL_FONT_SIZE_PX, false);
-    canvas.text(
-        (PLOT_LEFT_PX - 14, top + ROW_HEIGHT_PX / 2),
-        &name,
-        LABEL_FONT_SIZE_PX,
-        PRIMARY_TEXT_COLOR,
-        Align::End,
-    );
+    let name = truncate_to(&day.faults, PLOT_LEFT_PX - 50, LABEL_FONT_PX, false);
+    canvas.text((PLOT_LEFT_PX - 14, top + ROW_HEIGHT_PX / 2), &name, LABEL_FONT_PX, PRIMARY_TEXT_COLOR, Align::End);
     let at_rest = if day.lasts { (axis_max, "no recovery".to_owned()) } else { (day.exposed_s, length(day.exposed_s)) };
     let bars = [(at_rest, BLUE), ((day.in_upgrade_s, length(day.in_upgrade_s)), VERMILLION)];
     for (place, ((seconds, told), color)) in bars.into_iter().enumerate() {
@@ -80,7 +74,7 @@ fn draw_row(canvas: &mut Canvas, top: i32, day: &QuietDay, axis_max: f64) {
         canvas.text(
             (PLOT_LEFT_PX + width.max(1) + 8, y + BAR_HEIGHT_PX / 2),
             &told,
-            SMALL_FONT_SIZE_PX,
+            SMALL_FONT_PX,
             PRIMARY_TEXT_COLOR,
             Align::Start,
         );

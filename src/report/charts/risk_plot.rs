@@ -4,11 +4,9 @@
 pub use super::canvas::DrawError;
 use super::canvas::{Align, Canvas, truncate_to};
 use super::legend::{self, LegendEntry, Swatch};
-use super::palette::{
-    BLUE, GRID_LINE_COLOR, MUTED_TEXT_COLOR, PANEL_BACKGROUND_COLOR, PRIMARY_TEXT_COLOR, Rgba, VERMILLION,
-};
+use super::palette::{BLUE, GRID_LINE_COLOR, MUTED_TEXT_COLOR, PANEL_COLOR, PRIMARY_TEXT_COLOR, Rgba, VERMILLION};
 use crate::prove::Proof;
-use crate::report::charts::panels::{LABEL_FONT_SIZE_PX, SMALL_FONT_SIZE_PX};
+use crate::report::charts::panels::{LABEL_FONT_PX, SMALL_FONT_PX};
 use crate::report::figures::clock;
 
 const CHART_WIDTH_PX: i32 = 1200;
@@ -54,13 +52,8 @@ fn draw_plot(proof: &Proof) -> Canvas {
     let bottom = kinds_top + ROW_HEIGHT_PX * map.target_counts_by_kind.len() as i32;
     let mut canvas = Canvas::new(CHART_WIDTH_PX, bottom + BOTTOM_MARGIN_PX);
     let title = format!("{}, {}: when one fault does extra harm", proof.scenario.name, proof.strategy);
-    canvas.bold_text(
-        (28, 30),
-        &truncate_to(&title, CHART_WIDTH_PX - 56, 22, true),
-        22,
-        PRIMARY_TEXT_COLOR,
-        Align::Start,
-    );
+    let title = truncate_to(&title, CHART_WIDTH_PX - 56, 22, true);
+    canvas.bold_text((28, 30), &title, 22, PRIMARY_TEXT_COLOR, Align::Start);
     let shades = |ink: Rgba| {
         SHADES_BY_HARM_DURATION_MS
             .map(|(_, opacity, label)| LegendEntry::new(Swatch::Solid, ink.with_opacity(opacity), label))
@@ -77,32 +70,16 @@ fn draw_plot(proof: &Proof) -> Canvas {
     let kinds = (kinds_top..).step_by(ROW_HEIGHT_PX as usize).zip(&map.target_counts_by_kind);
     let labels = activities.clone().map(|(top, (label, _))| (top, *label, MUTED_TEXT_COLOR));
     for (top, label, ink) in labels.chain(kinds.clone().map(|(top, (kind, _))| (top, *kind, PRIMARY_TEXT_COLOR))) {
-        canvas.fill(PLOT_LEFT_PX, top + 1, PLOT_RIGHT_PX - PLOT_LEFT_PX, ROW_HEIGHT_PX - 2, PANEL_BACKGROUND_COLOR);
+        canvas.fill(PLOT_LEFT_PX, top + 1, PLOT_RIGHT_PX - PLOT_LEFT_PX, ROW_HEIGHT_PX - 2, PANEL_COLOR);
         canvas.text(
             (PLOT_LEFT_PX - 12, top + ROW_HEIGHT_PX / 2),
-            &truncate_to(label, PLOT_LEFT_PX - 40, LABEL_FONT_SIZE_PX, false),
-            LABEL_FONT_SIZE_PX,
+            &truncate_to(label, PLOT_LEFT_PX - 40, LABEL_FONT_PX, false),
+            LABEL_FONT_PX,
             ink,
             Align::End,
         );
     }
-    let step = TICK_INTERVAL_CHOICES_SECS
-        .into_iter()
-        .find(|step| end as u64 / step < MAX_AXIS_TICKS)
-        .unwrap_or(end as u64 / MAX_AXIS_TICKS);
-    for tick in (0..=end as u64).step_by(step as usize).map(|tick| tick as f64) {
-        canvas.line((x(tick), PLOT_TOP_PX), (x(tick), bottom), GRID_LINE_COLOR);
-        canvas.text((x(tick), bottom + 14), &clock(tick), SMALL_FONT_SIZE_PX, MUTED_TEXT_COLOR, Align::Middle);
-    }
-    let axis =
-        "time of the injection; each mark is a tested injection point, and the time between marks was not tested";
-    canvas.text(
-        ((PLOT_LEFT_PX + PLOT_RIGHT_PX) / 2, bottom + 40),
-        axis,
-        SMALL_FONT_SIZE_PX,
-        MUTED_TEXT_COLOR,
-        Align::Middle,
-    );
+    draw_time_axis(&mut canvas, end, bottom, &x);
     for (top, (_, periods)) in activities {
         for (from, to) in periods.iter().map(|(from, to)| (x(from.secs_f64()), x(to.secs_f64()))) {
             canvas.fill(from, top + 5, (to - from).max(2), ROW_HEIGHT_PX - 10, MUTED_TEXT_COLOR);
@@ -133,4 +110,25 @@ fn draw_plot(proof: &Proof) -> Canvas {
         }
     }
     canvas
+}
+
+/// Draws the grid lines, ticks and caption up to `end` seconds. `x` maps seconds to a pixel column.
+fn draw_time_axis(canvas: &mut Canvas, end: f64, bottom: i32, x: &dyn Fn(f64) -> i32) {
+    let step = TICK_INTERVAL_CHOICES_SECS
+        .into_iter()
+        .find(|step| end as u64 / step < MAX_AXIS_TICKS)
+        .unwrap_or(end as u64 / MAX_AXIS_TICKS);
+    for tick in (0..=end as u64).step_by(step as usize).map(|tick| tick as f64) {
+        canvas.line((x(tick), PLOT_TOP_PX), (x(tick), bottom), GRID_LINE_COLOR);
+        canvas.text((x(tick), bottom + 14), &clock(tick), SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::Middle);
+    }
+    let axis =
+        "time of the injection; each mark is a tested injection point, and the time between marks was not tested";
+    canvas.text(
+        ((PLOT_LEFT_PX + PLOT_RIGHT_PX) / 2, bottom + 40),
+        axis,
+        SMALL_FONT_PX,
+        MUTED_TEXT_COLOR,
+        Align::Middle,
+    );
 }

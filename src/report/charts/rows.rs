@@ -1,6 +1,6 @@
 //! Draws the timeline's lanes: one row for each node, or one area chart for each node pool if there are too many nodes.
 
-use super::panels::{PanelArea, SMALL_FONT_SIZE_PX, TimeAxis, draw_labels};
+use super::panels::{PanelArea, SMALL_FONT_PX, TimeAxis, draw_labels};
 use crate::base::Version;
 use crate::report::charts::canvas::{Align, Canvas, text_width, truncate_to};
 use crate::report::charts::palette::{self, AXIS_LINE_COLOR, MUTED_TEXT_COLOR, PRIMARY_TEXT_COLOR, WHITE};
@@ -30,8 +30,8 @@ pub(crate) fn draw_nodes(
 
 fn draw_node(canvas: &mut Canvas, axis: &TimeAxis, row: PanelArea, lane: &TimelineLane, versions: &[Version]) {
     let middle = row.top + row.height / 2;
-    let name = truncate_to(&lane.label, axis.left - 16, super::panels::LABEL_FONT_SIZE_PX, false);
-    canvas.text((axis.left - 8, middle), &name, super::panels::LABEL_FONT_SIZE_PX, PRIMARY_TEXT_COLOR, Align::End);
+    let name = truncate_to(&lane.label, axis.left - 16, super::panels::LABEL_FONT_PX, false);
+    canvas.text((axis.left - 8, middle), &name, super::panels::LABEL_FONT_PX, PRIMARY_TEXT_COLOR, Align::End);
     canvas.line((axis.left, middle), (axis.right - 1, middle), AXIS_LINE_COLOR);
     for &(life, version) in &lane.instance_lifetimes {
         if let Some((x, w)) = axis.pixel_span(life, MIN_PHASE_WIDTH_PX) {
@@ -64,12 +64,12 @@ fn draw_phase_names(
 ) {
     for &(stretch, phase) in &lane.phases {
         let Some((x, w)) = axis.pixel_span(stretch, MIN_PHASE_WIDTH_PX) else { continue };
-        if row.height >= MIN_ROW_HEIGHT_PX - 2 && text_width(phase.name(), SMALL_FONT_SIZE_PX, false) + 6 <= w {
+        if row.height >= MIN_ROW_HEIGHT_PX - 2 && text_width(phase.name(), SMALL_FONT_PX, false) + 6 <= w {
             let ink = if palette::phase_is_dark(phase) { WHITE } else { PRIMARY_TEXT_COLOR };
             canvas.text(
                 (x + w / 2, row.top + (row.height - bottom_strip_height) / 2),
                 phase.name(),
-                SMALL_FONT_SIZE_PX,
+                SMALL_FONT_PX,
                 ink,
                 Align::Middle,
             );
@@ -98,14 +98,8 @@ fn draw_version_names(canvas: &mut Canvas, axis: &TimeAxis, row: PanelArea, lane
             continue;
         };
         let text = version.to_string();
-        if text_width(&text, SMALL_FONT_SIZE_PX, false) + 8 <= w {
-            canvas.text(
-                (x + w / 2, row.top + row.height / 2),
-                &text,
-                SMALL_FONT_SIZE_PX,
-                PRIMARY_TEXT_COLOR,
-                Align::Middle,
-            );
+        if text_width(&text, SMALL_FONT_PX, false) + 8 <= w {
+            canvas.text((x + w / 2, row.top + row.height / 2), &text, SMALL_FONT_PX, PRIMARY_TEXT_COLOR, Align::Middle);
         }
     }
 }
@@ -211,7 +205,7 @@ impl AreaChart {
         series_colors: &[palette::Rgba],
     ) {
         let bottom = area.top + area.height;
-        canvas.fill(axis.left, area.top, axis.width(), area.height, palette::PANEL_BACKGROUND_COLOR);
+        canvas.fill(axis.left, area.top, axis.width(), area.height, palette::PANEL_COLOR);
         let tops = |column: usize| -> Vec<i32> {
             let mut sum = 0.0;
             let cells = &self.mean_node_counts[column * self.series_count..(column + 1) * self.series_count];
@@ -240,11 +234,11 @@ impl AreaChart {
         canvas.text(
             (axis.left - 6, area.top + 5),
             &(axis_max.ceil() as u64).to_string(),
-            SMALL_FONT_SIZE_PX,
+            SMALL_FONT_PX,
             MUTED_TEXT_COLOR,
             Align::End,
         );
-        canvas.text((axis.left - 6, bottom - 5), "0", SMALL_FONT_SIZE_PX, MUTED_TEXT_COLOR, Align::End);
+        canvas.text((axis.left - 6, bottom - 5), "0", SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::End);
         canvas.line((axis.left, bottom), (axis.right, bottom), AXIS_LINE_COLOR);
     }
 }

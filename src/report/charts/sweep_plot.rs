@@ -4,13 +4,13 @@ pub use super::canvas::DrawError;
 use super::canvas::{Align, Canvas, truncate_to};
 use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{
-    AXIS_LINE_COLOR, BLUE, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, PANEL_BACKGROUND_COLOR,
-    PRIMARY_TEXT_COLOR, PURPLE, Rgba, SKY_BLUE, VERMILLION,
+    AXIS_LINE_COLOR, BLUE, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, PANEL_COLOR, PRIMARY_TEXT_COLOR, PURPLE,
+    Rgba, SKY_BLUE, VERMILLION,
 };
 use crate::prove::compare::Comparison;
 use crate::prove::report::{Method, Proof, Stage};
 use crate::prove::sweep::Sweep;
-use crate::report::charts::panels::{LABEL_FONT_SIZE_PX, SMALL_FONT_SIZE_PX};
+use crate::report::charts::panels::{LABEL_FONT_PX, SMALL_FONT_PX};
 use crate::report::figures::{about, counted, length};
 use crate::statistics::binomial::clopper_pearson;
 
@@ -56,7 +56,7 @@ impl Pictures {
             false => found.scenario.name.clone(),
         };
         // The legend has two rows of three entries.
-        let label = |rank: usize, label: &str| truncate_to(&format!("#{rank} {label}"), 260, SMALL_FONT_SIZE_PX, false);
+        let label = |rank: usize, label: &str| truncate_to(&format!("#{rank} {label}"), 260, SMALL_FONT_PX, false);
         Pictures::from_sweeps(
             &name,
             found.rows.iter().zip(1..).map(|(row, rank)| (label(rank, &row.label), &row.sweep)),
@@ -161,25 +161,19 @@ fn draw_axes(canvas: &mut Canvas, frame: PanelFrame, title: &str, ticks: &[(i32,
         frame.y_range.0,
         frame.x_range.1 - frame.x_range.0,
         frame.y_range.1 - frame.y_range.0,
-        PANEL_BACKGROUND_COLOR,
+        PANEL_COLOR,
     );
     for percent in [0, 25, 50, 75, 100] {
         let y = frame.y_pixel(f64::from(percent) / 100.0);
         canvas.line((frame.x_range.0, y), (frame.x_range.1, y), GRID_LINE_COLOR);
-        canvas.text((frame.x_range.0 - 8, y), &format!("{percent}%"), SMALL_FONT_SIZE_PX, MUTED_TEXT_COLOR, Align::End);
+        canvas.text((frame.x_range.0 - 8, y), &format!("{percent}%"), SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::End);
     }
     for (x, text) in ticks {
         canvas.line((*x, frame.y_range.0), (*x, frame.y_range.1), GRID_LINE_COLOR);
-        canvas.text((*x, frame.y_range.1 + 16), text, SMALL_FONT_SIZE_PX, MUTED_TEXT_COLOR, Align::Middle);
+        canvas.text((*x, frame.y_range.1 + 16), text, SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::Middle);
     }
     canvas.line((frame.x_range.0, frame.y_range.1), (frame.x_range.1, frame.y_range.1), AXIS_LINE_COLOR);
-    canvas.bold_text(
-        (frame.x_range.0, frame.y_range.0 - 16),
-        title,
-        LABEL_FONT_SIZE_PX,
-        PRIMARY_TEXT_COLOR,
-        Align::Start,
-    );
+    canvas.bold_text((frame.x_range.0, frame.y_range.0 - 16), title, LABEL_FONT_PX, PRIMARY_TEXT_COLOR, Align::Start);
 }
 
 /// The path of a step function, extended to the right edge.
@@ -300,7 +294,7 @@ fn draw_survival_curve(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
     canvas.text(
         (frame.x_range.1, frame.y_range.1 + 36),
         "time since the start of the run",
-        SMALL_FONT_SIZE_PX,
+        SMALL_FONT_PX,
         MUTED_TEXT_COLOR,
         Align::End,
     );

@@ -10,12 +10,11 @@ pub use super::canvas::DrawError;
 use super::canvas::{Align, Canvas, text_width, truncate_to};
 use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{
-    self, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, PANEL_BACKGROUND_COLOR, PRIMARY_TEXT_COLOR, VERMILLION,
-    WHITE,
+    self, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, PANEL_COLOR, PRIMARY_TEXT_COLOR, VERMILLION, WHITE,
 };
 use crate::base::{DynSort, Version};
 use crate::observe::trace::Trace;
-use crate::report::charts::panels::{self, PanelArea, RequestSeries, SMALL_FONT_SIZE_PX, TimeAxis};
+use crate::report::charts::panels::{self, PanelArea, RequestSeries, SMALL_FONT_PX, TimeAxis};
 use crate::report::charts::{fault_marks, rows};
 use crate::report::figures::{clock, clock_with_hours, count, counted};
 use crate::report::finding::title;
@@ -105,9 +104,9 @@ fn draw_heading(canvas: &mut Canvas, outcome: &Outcome, trace: &Trace) {
         Verdict::Refuted => ("REFUTED", VERMILLION),
         Verdict::Undecided => ("UNDECIDED", palette::phase_color(crate::world::messages::fact::StepPhase::Gate)),
     };
-    let width = text_width(word, SMALL_FONT_SIZE_PX, true) + 16;
+    let width = text_width(word, SMALL_FONT_PX, true) + 16;
     canvas.fill(CONTENT_X_RANGE_PX.0, 54, width, 18, ink);
-    canvas.bold_text((CONTENT_X_RANGE_PX.0 + width / 2, 63), word, SMALL_FONT_SIZE_PX, WHITE, Align::Middle);
+    canvas.bold_text((CONTENT_X_RANGE_PX.0 + width / 2, 63), word, SMALL_FONT_PX, WHITE, Align::Middle);
     let hash: String = outcome.scenario.hash.chars().take(12).collect();
     let run = format!(
         "seed {}   scenario {hash}   model {}   {}   {}",
@@ -119,8 +118,8 @@ fn draw_heading(canvas: &mut Canvas, outcome: &Outcome, trace: &Trace) {
     let x = CONTENT_X_RANGE_PX.0 + width + 12;
     canvas.text(
         (x, 63),
-        &truncate_to(&run, CONTENT_X_RANGE_PX.1 - x, SMALL_FONT_SIZE_PX, false),
-        SMALL_FONT_SIZE_PX,
+        &truncate_to(&run, CONTENT_X_RANGE_PX.1 - x, SMALL_FONT_PX, false),
+        SMALL_FONT_PX,
         MUTED_TEXT_COLOR,
         Align::Start,
     );
@@ -209,7 +208,7 @@ fn draw_panels(
         panels::draw_ready_pods(canvas, axis, area, app);
     }
     if !left_out.is_empty() {
-        canvas.text((axis.left, note.top + 4), &left_out, SMALL_FONT_SIZE_PX, MUTED_TEXT_COLOR, Align::Start);
+        canvas.text((axis.left, note.top + 4), &left_out, SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::Start);
     }
     let asked = RequestSeries {
         rates: &series::request_rates(trace),
@@ -246,7 +245,7 @@ fn worst_workloads_and_note<'a>(
 /// Draws the panel backgrounds, vertical grid lines at round times, and the time labels below them.
 fn draw_grid(canvas: &mut Canvas, axis: &TimeAxis, whole_area: PanelArea, backgrounds: &[PanelArea]) {
     for ground in backgrounds.iter().filter(|ground| ground.height > 0) {
-        canvas.fill(axis.left, ground.top, axis.width(), ground.height, PANEL_BACKGROUND_COLOR);
+        canvas.fill(axis.left, ground.top, axis.width(), ground.height, PANEL_COLOR);
     }
     let step = tick_interval(axis.end_secs - axis.start_secs);
     let bottom = whole_area.top + whole_area.height;
@@ -257,11 +256,11 @@ fn draw_grid(canvas: &mut Canvas, axis: &TimeAxis, whole_area: PanelArea, backgr
         let x = axis.x_of_time(at);
         canvas.line((x, whole_area.top - 4), (x, bottom + 4), GRID_LINE_COLOR);
         let label = if hours { clock_with_hours(at) } else { clock(at) };
-        canvas.text((x, bottom + 14), &label, SMALL_FONT_SIZE_PX, MUTED_TEXT_COLOR, Align::Middle);
+        canvas.text((x, bottom + 14), &label, SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::Middle);
         at += step;
     }
     let unit = if hours { "hours:minutes:seconds" } else { "minutes:seconds" };
-    canvas.text((axis.left - 40, bottom + 14), unit, SMALL_FONT_SIZE_PX, MUTED_TEXT_COLOR, Align::End);
+    canvas.text((axis.left - 40, bottom + 14), unit, SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::End);
 }
 
 /// The smallest round interval, in seconds, that gives at most twelve ticks.

@@ -53,13 +53,13 @@ pub(crate) fn render_comparison_html(comparison: &Comparison) -> Result<String, 
         );
     }
     Ok(format!(
-        "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
-         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
-         <meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; style-src 'unsafe-inline'\">\n\
-         <title>{name}: {headline}</title>\n<style>\n{REPORT_CSS}</style>\n</head>\n<body>\n\
-         <header><p class=\"eyebrow\">Upgrade comparison · {variants} variants · {seeds} each</p>\
-         <h1>{name}</h1><p class=\"about\">{about}</p></header>\n<main>\n{body}</main>\n\
-         <footer>Simulated by rollproof {program}, model version {model}. Digest {digest}.</footer>\n</body>\n</html>\n",
+        "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n<meta name=\"viewport\" \
+         content=\"width=device-width, initial-scale=1\">\n<meta http-equiv=\"Content-Security-Policy\" \
+         content=\"default-src 'none'; style-src 'unsafe-inline'\">\n<title>{name}: {headline}</title>\n<style>\n\
+         {REPORT_CSS}</style>\n</head>\n<body>\n<header><p class=\"eyebrow\">Upgrade comparison · {variants} variants \
+         · {seeds} each</p><h1>{name}</h1><p class=\"about\">{about}</p></header>\n<main>\n{body}</main>\n\
+         <footer>Simulated by rollproof {program}, model version {model}. Digest {digest}.</footer>\n</body>\n</html>\n\
+         ",
         headline = escape_html(&winner::comparison_headline(comparison)),
         seeds = counted(comparison.seeds, "seed"),
         about = escape_html(&comparison.about),
@@ -141,8 +141,8 @@ fn table_html(comparison: &Comparison, table: &MetricTable) -> String {
         )
     };
     format!(
-        "<div class=\"scroll\" tabindex=\"0\"><table class=\"figures\">\n<thead><tr><th scope=\"col\">#</th>\
-         <th scope=\"col\" class=\"left\">Variant</th><th scope=\"col\" class=\"left\">Result</th>{headings}</tr></thead>\n\
+        "<div class=\"scroll\" tabindex=\"0\"><table class=\"figures\">\n<thead><tr><th scope=\"col\">#</th><th \
+         scope=\"col\" class=\"left\">Variant</th><th scope=\"col\" class=\"left\">Result</th>{headings}</tr></thead>\n\
          <tbody>\n{}</tbody></table></div>\n<p class=\"note\">{}</p>",
         table.rows().map(line).collect::<String>(),
         escape_html(&table.legend(|column| column.long_heading))

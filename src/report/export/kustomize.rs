@@ -38,9 +38,15 @@ pub fn files(advice: &Advice, workloads: &[Workload], version: Version) -> Vec<(
 fn placeholder_manifests(workload: &Workload) -> Vec<Value> {
     let labels = workload.labels.iter().filter(|(key, _)| is_label_stable_across_releases(key));
     let labels: BTreeMap<&str, &str> = labels.map(|(key, value)| (key.as_str(), value.as_str())).collect_map();
-    let object = |api: &str, kind: &str, name: &str, spec: Value| json!({ "apiVersion": api, "kind": kind, "metadata": { "name": name, "namespace": workload.namespace }, "spec": spec });
+    let object = |api: &str, kind: &str, name: &str, spec: Value| {
+        json!({
+            "apiVersion": api, "kind": kind, "metadata": { "name": name, "namespace": workload.namespace }, "spec": spec
+        })
+    };
     let hook = if workload.hook { json!(["unknown"]) } else { json!(["sleep", "0"]) };
-    let container = json!({ "name": workload.container, "image": "unknown", "lifecycle": { "preStop": { "exec": { "command": hook } } } });
+    let container = json!({
+        "name": workload.container, "image": "unknown", "lifecycle": { "preStop": { "exec": { "command": hook } } }
+    });
     let template = json!({ "metadata": { "labels": labels }, "spec": { "containers": [container] } });
     let selector = json!({ "matchLabels": labels });
     let mut objects = vec![object(

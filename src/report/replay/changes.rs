@@ -88,7 +88,8 @@ fn kube_proxy_or_kubelet_change(at: f64, fact: &Fact, missed_endpoint_changes: O
     })
 }
 
-/// Downsamples a long series by keeping only the last value in each of `MAX_SAMPLES_PER_SERIES` equal intervals of the run.
+/// Downsamples a long series by keeping only the last value in each of `MAX_SAMPLES_PER_SERIES` equal intervals of the
+/// run.
 fn downsample<T>(steps: Vec<(f64, T)>, trace: &Trace) -> Vec<(f64, T)> {
     let every = trace.end.secs_f64() / MAX_SAMPLES_PER_SERIES;
     let mut kept: Vec<(f64, T)> = Vec::new();

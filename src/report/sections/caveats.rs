@@ -16,7 +16,8 @@ pub(crate) fn advice_for_undecided_verdict(caveats: &Caveats) -> Option<&'static
     caveats.objection()?;
     Some(match caveats.open_gaps().next() {
         Some(_) => {
-            "Supply the input that each GAP line above asks for, or ignore it with --accept ID, and run the command again."
+            "Supply the input that each GAP line above asks for, or ignore it with --accept ID, and run the command \
+             again."
         }
         None => "Set the real value of each assumption listed above, or run the command without --strict.",
     })

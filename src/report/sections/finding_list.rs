@@ -13,7 +13,8 @@ use crate::sim::findings::{Finding, Severity};
 const MAX_FINDINGS_WITHOUT_GROUPING: usize = 6;
 /// The maximum number of findings for which a terminal report lists every finding.
 const MAX_FINDINGS_LISTED_IN_FULL: usize = 60;
-/// The maximum number of findings that are listed under one shared cause if the total exceeds `MAX_FINDINGS_LISTED_IN_FULL`.
+/// The maximum number of findings that are listed under one shared cause if the total exceeds
+/// `MAX_FINDINGS_LISTED_IN_FULL`.
 const MAX_FINDINGS_LISTED_PER_CAUSE: usize = 5;
 /// The indentation of everything below a finding's label.
 const FINDING_DETAIL_INDENT: &str = "        ";
@@ -27,8 +28,8 @@ pub(crate) struct FindingListOptions {
     pub(crate) lists_all: bool,
 }
 
-/// Counts the workloads by their worst finding: `1 workload blocks the upgrade, 2 lose traffic, 9 are safe`. `None` if no
-/// workload has a finding that refutes the upgrade.
+/// Counts the workloads by their worst finding: `1 workload blocks the upgrade, 2 lose traffic, 9 are safe`. `None` if
+/// no workload has a finding that refutes the upgrade.
 pub(crate) fn affected_workload_count_text(outcome: &Outcome) -> Option<String> {
     let mut worst: BTreeMap<&str, Severity> = BTreeMap::new();
     for finding in outcome.findings.iter().rev().filter(|finding| !finding.accepted) {

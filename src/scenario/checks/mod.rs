@@ -35,36 +35,31 @@ pub(super) struct ValidationInput<'g, 'a> {
 }
 
 /// Runs all cross-table checks and reports their errors and warnings.
-pub(super) fn run_cross_table_checks(check_input: &ValidationInput<'_, '_>, problems: &Diagnostics) {
-    check_size_limits(check_input, problems);
-    check_etcd_member_count(check_input, problems);
-    check_target_version(check_input, problems);
-    skew::check_kubelet_skew(check_input, problems);
-    check_control_plane_surge(check_input, problems);
-    check_strategy_settings(check_input, problems);
+pub(super) fn run_cross_table_checks(input: &ValidationInput<'_, '_>, problems: &Diagnostics) {
+    check_size_limits(input, problems);
+    check_etcd_member_count(input, problems);
+    check_target_version(input, problems);
+    skew::check_kubelet_skew(input, problems);
+    check_control_plane_surge(input, problems);
+    check_strategy_settings(input, problems);
     ControlPlaneHosting::check_plan_matches_hosting(
-        check_input.strategy,
-        &check_input.spec.control_plane,
-        check_input.cluster.target_version,
+        input.strategy,
+        &input.spec.control_plane,
+        input.cluster.target_version,
         problems,
     );
-    for app in check_input.apps {
-        apis::warn_about_removed_apis(
-            app,
-            check_input.spec.control_plane.from,
-            check_input.spec.control_plane.to,
-            problems,
-        );
+    for app in input.apps {
+        apis::warn_about_removed_apis(app, input.spec.control_plane.from, input.spec.control_plane.to, problems);
         check_workload_settings(app, problems);
-        if !check_input.layout.allows_pending {
-            check_pods_fit_on_a_node(check_input, app, problems);
+        if !input.layout.allows_pending {
+            check_pods_fit_on_a_node(input, app, problems);
         }
-        check_workload_is_reachable(check_input, app, problems);
+        check_workload_is_reachable(input, app, problems);
     }
-    if check_input.pools.is_empty() && !check_input.spec.control_plane.schedulable && !check_input.apps.is_empty() {
+    if input.pools.is_empty() && !input.spec.control_plane.schedulable && !input.apps.is_empty() {
         let message = "the workloads have no nodes to run on: the scenario has no `[[node_pool]]`";
         let help = "add a `[[node_pool]]`, or set `cluster.control_plane.schedulable = true`";
-        let place = check_input.apps.first().map_or(Place::Nowhere, |app| app.place);
+        let place = input.apps.first().map_or(Place::Nowhere, |app| app.place);
         problems.report(Problem::error(code::MISSING, message, place).help(help));
     }
 }
@@ -91,11 +86,11 @@ pub(super) fn has_too_many_workloads(root: &Table, problems: &Diagnostics) -> bo
     count > MAX_APPS
 }
 
-fn check_size_limits(check_input: &ValidationInput<'_, '_>, problems: &Diagnostics) {
+fn check_size_limits(input: &ValidationInput<'_, '_>, problems: &Diagnostics) {
     let cap = |what, name, count, most, place| report_if_over_limit(what, name, count, most, place, problems);
-    let nodes = check_input.pools.iter().map(|pool| u64::from(pool.spec.count)).sum::<u64>();
-    let largest_pool = check_input.pools.iter().max_by_key(|pool| pool.spec.count);
-    let masters = u64::from(check_input.spec.control_plane.replicas);
+    let nodes = input.pools.iter().map(|pool| u64::from(pool.spec.count)).sum::<u64>();
+    let largest_pool = input.pools.iter().max_by_key(|pool| pool.spec.count);
+    let masters = u64::from(input.spec.control_plane.replicas);
     cap(
         "nodes",
         "MAX_NODES",
@@ -103,20 +98,14 @@ fn check_size_limits(check_input: &ValidationInput<'_, '_>, problems: &Diagnosti
         MAX_NODES,
         largest_pool.map_or(Place::Nowhere, |pool| pool.count_location),
     );
-    let pods = check_input.apps.iter().map(|app| u64::from(app.spec.replicas)).sum();
-    let largest_app = check_input.apps.iter().max_by_key(|app| app.spec.replicas);
-    cap(
-        "pods",
-        "MAX_PODS",
-        pods,
-        MAX_PODS,
-        largest_app.map_or(Place::Nowhere, |app| app.source_location_of_key("replicas")),
-    );
+    let pods = input.apps.iter().map(|app| u64::from(app.spec.replicas)).sum();
+    let largest_app = input.apps.iter().max_by_key(|app| app.spec.replicas);
+    cap("pods", "MAX_PODS", pods, MAX_PODS, largest_app.map_or(Place::Nowhere, |app| app.key_location("replicas")));
 }
 
 /// Warns about an even number of etcd members, which tolerates no more failures than one fewer. Source: etcd FAQ.
-fn check_etcd_member_count(check_input: &ValidationInput<'_, '_>, problems: &Diagnostics) {
-    let replicas = check_input.spec.control_plane.replicas;
+fn check_etcd_member_count(input: &ValidationInput<'_, '_>, problems: &Diagnostics) {
+    let replicas = input.spec.control_plane.replicas;
     if replicas.is_multiple_of(2) {
         let message = format!(
             "with {replicas} control-plane nodes, etcd tolerates the loss of {}, the same as with {}; the extra \
@@ -125,34 +114,30 @@ fn check_etcd_member_count(check_input: &ValidationInput<'_, '_>, problems: &Dia
             replicas - 1
         );
         let help = "use an odd number of control-plane nodes";
-        problems.report(Problem::warning(code::VALUE, message, check_input.cluster.replicas).help(help));
+        problems.report(Problem::warning(code::VALUE, message, input.cluster.replicas).help(help));
     }
 }
 
 /// Warns if the strategy needs a new Kubernetes version and there is none, or if it ignores the given version.
-fn check_target_version(check_input: &ValidationInput<'_, '_>, problems: &Diagnostics) {
-    let (from, to) = (check_input.spec.control_plane.from, check_input.spec.control_plane.to);
-    let message = match (check_input.strategy.entry.target, from == to) {
+fn check_target_version(input: &ValidationInput<'_, '_>, problems: &Diagnostics) {
+    let (from, to) = (input.spec.control_plane.from, input.spec.control_plane.to);
+    let message = match (input.strategy.entry.target, from == to) {
         (Target::Needed, true) => format!("the cluster is already at {to}, so there is nothing to upgrade"),
         (Target::Ignored, false) => {
-            format!(
-                "strategy `{}` does not upgrade Kubernetes: the cluster stays at {from}",
-                check_input.strategy.name()
-            )
+            format!("strategy `{}` does not upgrade Kubernetes: the cluster stays at {from}", input.strategy.name())
         }
         (Target::Needed, false) | (Target::Ignored, true) | (Target::Welcome, _) => return,
     };
-    problems.report(Problem::warning(code::VALUE, message, check_input.cluster.target_version));
+    problems.report(Problem::warning(code::VALUE, message, input.cluster.target_version));
 }
 
 /// Reports the settings that the real upgrade tool rejects or ignores, in `[strategy]` and in each node pool.
-fn check_strategy_settings(check_input: &ValidationInput<'_, '_>, problems: &Diagnostics) {
-    let followers = check_input.pools.iter().filter(|pool| pool.spec.upgrade && pool.strategy.is_none());
-    let shared = (check_input.strategy.values.clone(), followers.map(|pool| pool.spec.count).max().unwrap_or(0));
-    let own =
-        |pool: &ParsedPool| Some((pool.strategy.as_ref()?.effective_settings(check_input.strategy), pool.spec.count));
+fn check_strategy_settings(input: &ValidationInput<'_, '_>, problems: &Diagnostics) {
+    let followers = input.pools.iter().filter(|pool| pool.spec.upgrade && pool.strategy.is_none());
+    let shared = (input.strategy.values.clone(), followers.map(|pool| pool.spec.count).max().unwrap_or(0));
+    let own = |pool: &ParsedPool| Some((pool.strategy.as_ref()?.effective_settings(input.strategy), pool.spec.count));
     let mut reported = BTreeSet::new();
-    for (values, nodes) in std::iter::once(shared).chain(check_input.pools.iter().filter_map(own)) {
+    for (values, nodes) in std::iter::once(shared).chain(input.pools.iter().filter_map(own)) {
         // A node pool that inherits settings from `[strategy]` yields the same problems as `[strategy]` itself.
         let found = check_settings(&values, nodes).into_iter().map(|objection| objection.into_diagnostic(&values));
         found
@@ -161,13 +146,13 @@ fn check_strategy_settings(check_input: &ValidationInput<'_, '_>, problems: &Dia
     }
 }
 
-fn check_control_plane_surge(check_input: &ValidationInput<'_, '_>, problems: &Diagnostics) {
-    if check_input.strategy.name() != "cluster-api" || check_input.spec.control_plane.managed {
+fn check_control_plane_surge(input: &ValidationInput<'_, '_>, problems: &Diagnostics) {
+    if input.strategy.name() != "cluster-api" || input.spec.control_plane.managed {
         return;
     }
-    if let Some(message) = cluster_api_refuses(&check_input.strategy.values, check_input.spec.control_plane.replicas) {
+    if let Some(message) = cluster_api_refuses(&input.strategy.values, input.spec.control_plane.replicas) {
         let help = "set `strategy.control_plane_max_surge = 1`";
-        problems.report(Problem::error(code::VALUE, message, check_input.cluster.replicas).help(help));
+        problems.report(Problem::error(code::VALUE, message, input.cluster.replicas).help(help));
     }
 }
 
@@ -180,7 +165,7 @@ fn check_workload_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
             spec.name, spec.pre_stop, spec.grace
         );
         let help = "the grace period includes the preStop hook; set `grace` higher than `pre_stop`";
-        problems.report(Problem::warning(code::VALUE, message, app.source_location_of_key("pre_stop")).help(help));
+        problems.report(Problem::warning(code::VALUE, message, app.key_location("pre_stop")).help(help));
     }
     let skewed = matches!(spec.spread, Spread::Hosts(_) | Spread::Zones(_));
     // Do not warn about the default `max_skew` of 1, which `check --resolved` writes out for every workload.
@@ -221,7 +206,7 @@ fn check_bare_pods_and_jobs(app: &ParsedApp<'_>, problems: &Diagnostics) {
         if given {
             let message =
                 format!("`{}.{key}` is not allowed: `{}` is {who}, which {what}", app.table_header, spec.name);
-            problems.report(Problem::error(code::VALUE, message, app.source_location_of_key(key)));
+            problems.report(Problem::error(code::VALUE, message, app.key_location(key)));
         }
     }
     // Source: kubernetes pkg/controller/disruption/disruption.go, getExpectedScale: bare pods and Jobs have no scale
@@ -252,7 +237,7 @@ fn check_kind_specific_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
     if spec.is_kube_proxy && !(spec.is_daemon() && spec.host_network) {
         let message =
             format!("`{}`: the kube-proxy add-on must be a DaemonSet with `host_network = true`", app.table_header);
-        problems.report(Problem::error(code::VALUE, message, app.source_location_of_key("addon")));
+        problems.report(Problem::error(code::VALUE, message, app.key_location("addon")));
     }
     if spec.is_cni && !(spec.host_network && spec.kind == WorkloadKind::DaemonSet { everywhere: true }) {
         let message = format!(
@@ -260,7 +245,7 @@ fn check_kind_specific_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
              node without it never becomes Ready",
             app.table_header
         );
-        problems.report(Problem::error(code::VALUE, message, app.source_location_of_key("addon")));
+        problems.report(Problem::error(code::VALUE, message, app.key_location("addon")));
     }
     if !spec.is_daemon() {
         idle("tolerate_all", "DaemonSet");
@@ -277,7 +262,7 @@ fn check_kind_specific_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
              holds the port",
             spec.name
         );
-        problems.report(Problem::warning(code::VALUE, message, app.source_location_of_key("host_port")));
+        problems.report(Problem::warning(code::VALUE, message, app.key_location("host_port")));
     }
     // Source: kubernetes pkg/controller/disruption/disruption.go, getExpectedScale: DaemonSets have no scale.
     if app.pdb.as_ref().is_some_and(|demand| !matches!(demand.rule, BudgetRule::MinAvailable(IntOrPercent::Int(_)))) {
@@ -292,29 +277,29 @@ fn check_kind_specific_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
 
 /// Reports a workload that clients cannot reach even without an upgrade. Control-plane nodes are not load balancer
 /// targets: kOps and kubeadm label them `node.kubernetes.io/exclude-from-external-load-balancers`.
-fn check_workload_is_reachable(check_input: &ValidationInput<'_, '_>, app: &ParsedApp<'_>, problems: &Diagnostics) {
+fn check_workload_is_reachable(input: &ValidationInput<'_, '_>, app: &ParsedApp<'_>, problems: &Diagnostics) {
     let spec = &app.spec;
     if spec.replicas == 0 && app.traffic.is_given() {
         let message =
             format!("workload `{}` has 0 replicas: every request to it fails, even without an upgrade", spec.name);
-        problems.report(Problem::warning(code::VALUE, message, app.source_location_of_key("replicas")));
+        problems.report(Problem::warning(code::VALUE, message, app.key_location("replicas")));
     }
     let to_nodes = spec.balancer.as_ref().is_some_and(|balancer| !balancer.to_pods);
     // Control-plane nodes that run workloads can announce the Service's address themselves (layer 2 mode).
-    let is_announced = app.network.has_l2_announcement() && check_input.spec.control_plane.schedulable;
-    if to_nodes && !is_announced && !check_input.pools.iter().any(|pool| pool.spec.in_load_balancer) {
+    let is_announced = app.network.has_l2_announcement() && input.spec.control_plane.schedulable;
+    if to_nodes && !is_announced && !input.pools.iter().any(|pool| pool.spec.in_load_balancer) {
         let message = format!("the load balancer of workload `{}` has no target nodes", spec.name);
         let help = "add a `[[node_pool]]` with `in_load_balancer = true`, or use a load balancer with `to_pods = true`";
-        problems.report(Problem::error(code::VALUE, message, app.source_location_of_key("service")).help(help));
+        problems.report(Problem::error(code::VALUE, message, app.key_location("service")).help(help));
     }
 }
 
 /// Reports a workload whose pods request more CPU or memory than any eligible node has.
-fn check_pods_fit_on_a_node(check_input: &ValidationInput<'_, '_>, app: &ParsedApp<'_>, problems: &Diagnostics) {
-    let plane = &check_input.spec.control_plane;
-    let suited = check_input.spec.pools.entries().filter(|(id, _)| check_input.spec.suits(&app.spec, Some(*id)));
+fn check_pods_fit_on_a_node(input: &ValidationInput<'_, '_>, app: &ParsedApp<'_>, problems: &Diagnostics) {
+    let plane = &input.spec.control_plane;
+    let suited = input.spec.pools.entries().filter(|(id, _)| input.spec.suits(&app.spec, Some(*id)));
     let mut machines: Vec<(u32, u32)> = suited.map(|(_, pool)| (pool.cpu, pool.memory)).collect();
-    if check_input.spec.suits(&app.spec, None) {
+    if input.spec.suits(&app.spec, None) {
         machines.push((plane.cpu, plane.memory));
     }
     if machines.is_empty() || machines.iter().any(|&(cpu, memory)| app.spec.cpu <= cpu && app.spec.memory <= memory) {
@@ -327,5 +312,5 @@ fn check_pods_fit_on_a_node(check_input: &ValidationInput<'_, '_>, app: &ParsedA
         "pods of `{}` cannot be scheduled: each requests {asked} {unit}, but the largest eligible node has {largest}",
         app.spec.name
     );
-    problems.report(Problem::error(code::VALUE, message, app.source_location_of_key(key)));
+    problems.report(Problem::error(code::VALUE, message, app.key_location(key)));
 }

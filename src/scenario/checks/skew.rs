@@ -7,16 +7,16 @@ use crate::strategy::Target;
 use crate::strategy::checks::skew::SkewPolicy;
 
 /// Reports the oldest kubelet of each pool that the control-plane upgrade would put outside the allowed version skew.
-pub(crate) fn check_kubelet_skew(check_input: &ValidationInput<'_, '_>, problems: &Diagnostics) {
-    let plane = &check_input.spec.control_plane;
-    if check_input.strategy.entry.target == Target::Ignored || plane.to.minor <= plane.from.minor {
+pub(crate) fn check_kubelet_skew(input: &ValidationInput<'_, '_>, problems: &Diagnostics) {
+    let plane = &input.spec.control_plane;
+    if input.strategy.entry.target == Target::Ignored || plane.to.minor <= plane.from.minor {
         return;
     }
-    let policy = SkewPolicy::for_strategy(check_input.strategy.name(), check_input.control_plane_hosting.provider());
-    check_skew_of_skipped_pools(check_input, policy, problems);
+    let policy = SkewPolicy::for_strategy(input.strategy.name(), input.control_plane_hosting.provider());
+    check_skew_of_skipped_pools(input, policy, problems);
     // The control plane goes first, so it is one minor version ahead before any worker is upgraded.
     let first_step = Version::new(plane.from.major, plane.from.minor + 1, 0);
-    for (pool, group) in check_input.pools.iter().zip(&check_input.layout.pools) {
+    for (pool, group) in input.pools.iter().zip(&input.layout.pools) {
         let server = if pool.spec.upgrade { first_step } else { plane.to };
         let is_too_old = |kubelet: &Version| !policy.allows_kubelet_skew(*kubelet, server);
         let too_old = || group.nodes.iter().filter_map(|node| Some((node.version.filter(is_too_old)?, &node.name)));
@@ -34,18 +34,18 @@ pub(crate) fn check_kubelet_skew(check_input: &ValidationInput<'_, '_>, problems
             minor_version_count_text(policy.max_minor_skew(kubelet, server))
         );
         let help = format!("upgrade node pool `{}` to {}.{} first", pool.spec.name, plane.from.major, plane.from.minor);
-        problems.report(Problem::error(code::VALUE, message, check_input.cluster.target_version).help(help));
+        problems.report(Problem::error(code::VALUE, message, input.cluster.target_version).help(help));
     }
 }
 
 /// Reports node pools that run workloads and are not upgraded, if the resulting version skew violates the provider's
 /// policy but not that of Kubernetes. The simulation itself finds violations of the Kubernetes policy.
-fn check_skew_of_skipped_pools(check_input: &ValidationInput<'_, '_>, policy: SkewPolicy, problems: &Diagnostics) {
-    let (from, to) = (check_input.spec.control_plane.from, check_input.spec.control_plane.to);
+fn check_skew_of_skipped_pools(input: &ValidationInput<'_, '_>, policy: SkewPolicy, problems: &Diagnostics) {
+    let (from, to) = (input.spec.control_plane.from, input.spec.control_plane.to);
     if policy.allows_kubelet_skew(from, to) || !SkewPolicy::Kubernetes.allows_kubelet_skew(from, to) {
         return;
     }
-    for pool in check_input.pools.iter().filter(|pool| !pool.spec.upgrade && pool.spec.runs_apps) {
+    for pool in input.pools.iter().filter(|pool| !pool.spec.upgrade && pool.spec.runs_apps) {
         let message = format!(
             "cannot upgrade the control plane to {to}: node pool `{}` stays at {from}, and {} allows nodes to be at \
              most {} older",
@@ -54,7 +54,7 @@ fn check_skew_of_skipped_pools(check_input: &ValidationInput<'_, '_>, policy: Sk
             minor_version_count_text(policy.max_minor_skew(from, to))
         );
         let help = "upgrade the node pool too, or set `runs_apps = false` if it only hosts simulated clients";
-        problems.report(Problem::error(code::VALUE, message, check_input.cluster.target_version).help(help));
+        problems.report(Problem::error(code::VALUE, message, input.cluster.target_version).help(help));
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::config::constructors::{
     bool_setting, count_setting, distribution_setting, duration_setting, estimate, nonzero_duration_setting, setting,
-    settings_table_entry,
+    table_entry,
 };
 use crate::config::{Kind, Setting};
 use crate::scenario::settings::section::{PresetCatalog, TableDefinition};
@@ -18,8 +18,8 @@ pub(crate) struct RetryDefaults {
 /// AWS documents that a Classic ELB retries, but not how often or after what timeout.
 pub(crate) const ELB_RETRY_DEFAULTS: RetryDefaults = RetryDefaults {
     max_retries: "2",
-    max_retries_source: "AWS Classic Load Balancers user guide, BackendConnectionErrors: failed connections are retried, so \
-        errors can outnumber requests; the retry count is rollproof's estimate",
+    max_retries_source: "AWS Classic Load Balancers user guide, BackendConnectionErrors: failed connections are \
+        retried, so errors can outnumber requests; the retry count is rollproof's estimate",
     connect_timeout: "\"4s\"",
     timeout_source: estimate!(
         "a Classic ELB's connect timeout is shorter than that of polling clients, which saw no errors while \
@@ -28,8 +28,8 @@ pub(crate) const ELB_RETRY_DEFAULTS: RetryDefaults = RetryDefaults {
 };
 pub(crate) const NLB_RETRY_DEFAULTS: RetryDefaults = RetryDefaults {
     max_retries: "0",
-    max_retries_source: "AWS Network Load Balancers user guide: all packets of a flow go to the target chosen by the flow \
-        hash",
+    max_retries_source: "AWS Network Load Balancers user guide: all packets of a flow go to the target chosen by the \
+        flow hash",
     connect_timeout: "\"4s\"",
     timeout_source: "rollproof's choice: the connect timeout is copied from the Classic ELB, and matters only if \
                      `next_tries` is above 0",
@@ -59,8 +59,8 @@ pub(crate) const fn retry_settings(defaults: &RetryDefaults) -> [Setting; 2] {
 
 /// The presets for `[cluster.control_plane.load_balancer]`.
 pub(crate) static API_LOAD_BALANCER_PRESETS: PresetCatalog = PresetCatalog {
-    description: "The load balancer in front of the API servers. All API clients use it, except processes on control-plane \
-         nodes.",
+    description: "The load balancer in front of the API servers. All API clients use it, except processes on \
+         control-plane nodes.",
     presets: &[
         &ELB_CLASSIC_PRESET_TABLE,
         &NLB_PRESET_TABLE,
@@ -97,6 +97,7 @@ struct ApiBalancerDefaults {
 const UNUSED_LEASE_DURATION_SOURCE: &str =
     "rollproof's choice: the lease duration is unused for this load balancer, because only a virtual IP has a lease";
 
+const HEALTH_CHECK_INTERVAL_HELP: &str = "Interval between health checks of each API server.";
 const HEALTH_CHECK_TIMEOUT_HELP: &str = "Time after which an unanswered health check counts as failed.";
 
 const fn api_load_balancer_settings(defaults: &ApiBalancerDefaults) -> [Setting; 14] {
@@ -121,12 +122,7 @@ const fn api_load_balancer_settings(defaults: &ApiBalancerDefaults) -> [Setting;
              SIGTERM.",
             source,
         ),
-        nonzero_duration_setting(
-            "interval",
-            defaults.check_interval,
-            "Interval between health checks of each API server.",
-            source,
-        ),
+        nonzero_duration_setting("interval", defaults.check_interval, HEALTH_CHECK_INTERVAL_HELP, source),
         nonzero_duration_setting("timeout", defaults.check_timeout, HEALTH_CHECK_TIMEOUT_HELP, source),
         count_setting(
             "unhealthy_threshold",
@@ -200,7 +196,7 @@ const fn propagation_delay_settings(defaults: &ApiBalancerDefaults) -> [Setting;
 }
 
 static ELB_CLASSIC_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "elb-classic",
         "An AWS Classic Load Balancer (ELB), as configured by kOps up to 1.18.",
         &ELB_CLASSIC_SETTINGS,
@@ -230,7 +226,7 @@ static ELB_CLASSIC_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBala
 });
 
 static NLB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "nlb",
         "An AWS Network Load Balancer (NLB), as configured by current kOps releases.",
         &NLB_SETTINGS,
@@ -260,7 +256,7 @@ static NLB_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefa
 });
 
 static HAPROXY_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "haproxy",
         "HAProxy with a /readyz health check. It closes the sessions of an API server that is marked down.",
         &HAPROXY_SETTINGS,
@@ -296,7 +292,7 @@ static HAPROXY_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancer
 });
 
 static NO_LOAD_BALANCER_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "none",
         "No load balancer: clients find API servers through DNS and cache the records for one minute.",
         &NO_BALANCER_SETTINGS,
@@ -333,7 +329,7 @@ static NO_BALANCER_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBala
 });
 
 static KUBE_VIP_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "kube-vip",
         "A kube-vip virtual IP, served by the control-plane node that holds a Kubernetes Lease.",
         &KUBE_VIP_SETTINGS,
@@ -341,8 +337,8 @@ static KUBE_VIP_PRESET_TABLE: TableDefinition = TableDefinition {
     ),
     optionals: &[],
 };
-const KUBE_VIP_LEASE_SOURCE: &str = "kube-vip cmd/kube-vip.go and pkg/election: lease duration 15 s, renew deadline 10 s, \
-    retry period 2 s; the lease is released on graceful shutdown";
+const KUBE_VIP_LEASE_SOURCE: &str = "kube-vip cmd/kube-vip.go and pkg/election: lease duration 15 s, renew deadline 10 \
+    s, retry period 2 s; the lease is released on graceful shutdown";
 const VIRTUAL_IP_RETRY_DEFAULTS: RetryDefaults = RetryDefaults {
     max_retries: "0",
     max_retries_source: "only one control-plane node serves a virtual IP at a time, so there is no other target to try",
@@ -370,7 +366,7 @@ static KUBE_VIP_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalance
 });
 
 static KEEPALIVED_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "keepalived",
         "A keepalived virtual IP whose check script queries the local API server. The first control-plane node has \
          priority.",
@@ -381,8 +377,8 @@ static KEEPALIVED_PRESET_TABLE: TableDefinition = TableDefinition {
 };
 const KUBEADM_HA_GUIDE_SOURCE: &str =
     "kubeadm docs/ha-considerations.md: a check every 3 s, fall 10, rise 2, priorities 101 and 100";
-const VRRP_FAILOVER_SOURCE: &str = "RFC 5798: advertisements are 1 s apart; failover takes three missed ones plus the skew time (0.6 \
-    s at priority 100), or only the skew time if the holder resigns";
+const VRRP_FAILOVER_SOURCE: &str = "RFC 5798: advertisements are 1 s apart; failover takes three missed ones plus the \
+    skew time (0.6 s at priority 100), or only the skew time if the holder resigns";
 static KEEPALIVED_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefaults {
     source: KUBEADM_HA_GUIDE_SOURCE,
     algorithm: "\"preferred\"",
@@ -403,7 +399,7 @@ static KEEPALIVED_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalan
 });
 
 static TALOS_VIP_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "talos-vip",
         "The Talos virtual IP, served by the control-plane node that wins an election in etcd.",
         &TALOS_VIP_SETTINGS,
@@ -411,8 +407,9 @@ static TALOS_VIP_PRESET_TABLE: TableDefinition = TableDefinition {
     ),
     optionals: &[],
 };
-const TALOS_VIP_ELECTION_SOURCE: &str = "siderolabs/talos internal/app/machined/pkg/controllers/network/operator/vip.go: the election \
-    uses a 60 s session, which a node gives up when etcd stops or its kube-apiserver static pod is gone";
+const TALOS_VIP_ELECTION_SOURCE: &str = "siderolabs/talos \
+    internal/app/machined/pkg/controllers/network/operator/vip.go: the election uses a 60 s session, which a node \
+    gives up when etcd stops or its kube-apiserver static pod is gone";
 static TALOS_VIP_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefaults {
     source: "siderolabs/talos kubelet_static_pod.go: Talos polls the kubelet for its static pods every 15 s",
     algorithm: "\"held\"",

@@ -143,8 +143,8 @@ fn read_etcd(ctx: &mut ReadContext<'_>, item: &Item<'_>, from: Version, to: Vers
     if spec.election < spec.heartbeat * MIN_ELECTION_TIMEOUT_IN_HEARTBEATS {
         let place = fields.location_if_set("election").or(fields.location_if_set("heartbeat")).unwrap_or(item.place());
         let message = format!(
-            "etcd would not start: its election timeout ({}) must be at least {MIN_ELECTION_TIMEOUT_IN_HEARTBEATS} times its \
-             heartbeat interval ({})",
+            "etcd would not start: its election timeout ({}) must be at least {MIN_ELECTION_TIMEOUT_IN_HEARTBEATS} \
+             times its heartbeat interval ({})",
             spec.election, spec.heartbeat
         );
         let help = "set `cluster.etcd.election` to ten times `cluster.etcd.heartbeat`, as etcd's defaults do";

@@ -2,8 +2,8 @@
 
 use crate::base::Span;
 use crate::config::constructors::{
-    NODE_CAPACITY_MISSING_UNIT_THRESHOLD, bool_setting, count_setting, distribution_setting, duration_setting,
-    estimate, nonzero_duration_setting, resource_setting, setting, settings_table_entry,
+    MIN_UNITLESS_CAPACITY, bool_setting, count_setting, distribution_setting, duration_setting, estimate,
+    nonzero_duration_setting, resource_setting, setting, table_entry,
 };
 use crate::config::{Entry, Kind, Resource, Setting};
 use crate::scenario::settings::section::{OptionalSetting, TableDefinition};
@@ -17,7 +17,7 @@ const WORKERS_SOURCE: &str = "kubernetes pkg/controller/*/config/v1alpha1/defaul
 const ETCD_SOURCE: &str = "etcd embed/config.go";
 
 pub(crate) static CONTROL_PLANE_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "control-plane",
         "The control-plane nodes.",
         &CONTROL_PLANE_SETTINGS,
@@ -51,7 +51,7 @@ static CONTROL_PLANE_SETTINGS: [Setting; 7] = [
     resource_setting(
         "cpu",
         Resource::Cpu,
-        NODE_CAPACITY_MISSING_UNIT_THRESHOLD,
+        MIN_UNITLESS_CAPACITY,
         1..=1_000_000,
         "1000",
         "Allocatable CPU of each control-plane node.",
@@ -60,7 +60,7 @@ static CONTROL_PLANE_SETTINGS: [Setting; 7] = [
     resource_setting(
         "memory",
         Resource::Memory,
-        NODE_CAPACITY_MISSING_UNIT_THRESHOLD,
+        MIN_UNITLESS_CAPACITY,
         1..=100_000_000,
         "3700",
         "Allocatable memory of each control-plane node.",
@@ -85,7 +85,7 @@ static CONTROL_PLANE_SETTINGS: [Setting; 7] = [
 ];
 
 pub(crate) static API_SERVER_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "api-server",
         "The kube-apiserver on each control-plane node.",
         &API_SERVER_SETTINGS,
@@ -94,7 +94,7 @@ pub(crate) static API_SERVER_TABLE: TableDefinition = TableDefinition {
     optionals: &[&OPTIONAL_LIVENESS_FAILURE_THRESHOLD],
 };
 static OPTIONAL_LIVENESS_FAILURE_THRESHOLD: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry(
+    entry: table_entry(
         "liveness-failures",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &LIVENESS_FAILURE_THRESHOLD_SETTING,
@@ -154,7 +154,7 @@ static API_SERVER_SETTINGS: [Setting; 6] = [
 ];
 
 pub(crate) static CONTROLLER_MANAGER_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "controllers",
         "Settings of kube-controller-manager. The leader election settings also apply to kube-scheduler.",
         &CONTROLLER_MANAGER_SETTINGS,
@@ -278,7 +278,7 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
     ),
 ];
 static OPTIONAL_NODE_MONITOR_GRACE_PERIOD: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry(
+    entry: table_entry(
         "node-monitor-grace",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &NODE_MONITOR_GRACE_SETTING,
@@ -294,7 +294,7 @@ static NODE_MONITOR_GRACE_SETTING: [Setting; 1] = [nonzero_duration_setting(
     "kubernetes PR 126287: the node monitor grace period is 40 s before 1.32, and 50 s since",
 )];
 static OPTIONAL_POD_EVICTION_MODE: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry(
+    entry: table_entry(
         "eviction",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &POD_EVICTION_MODE_SETTING,
@@ -312,7 +312,7 @@ static POD_EVICTION_MODE_SETTING: [Setting; 1] = [setting(
     "kubernetes pkg/features/kube_features.go: TaintBasedEvictions is enabled by default since 1.13",
 )];
 static OPTIONAL_CONTROLLER_RESTART_DELAY: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry(
+    entry: table_entry(
         "restart",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &CONTROLLER_RESTART_DELAY_SETTING,
@@ -329,7 +329,7 @@ static CONTROLLER_RESTART_DELAY_SETTING: [Setting; 1] = [distribution_setting(
 )];
 
 pub(crate) static ETCD_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "etcd",
         "The etcd cluster, with one member on each control-plane node.",
         &ETCD_SETTINGS,
@@ -363,12 +363,7 @@ static ETCD_SETTINGS: [Setting; 3] = [
     ),
 ];
 static OPTIONAL_ETCD_PRE_VOTE: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry(
-        "pre-vote",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
-        &ETCD_PRE_VOTE_SETTING,
-        &[ETCD_SOURCE],
-    ),
+    entry: table_entry("pre-vote", OptionalSetting::PLACEHOLDER_DESCRIPTION, &ETCD_PRE_VOTE_SETTING, &[ETCD_SOURCE]),
     disabling_keyword: "by-version",
     is_unset_by_default: true,
 };
@@ -380,7 +375,7 @@ static ETCD_PRE_VOTE_SETTING: [Setting; 1] = [bool_setting(
 )];
 
 static OPTIONAL_FSYNC_LATENCY_WHEN_BUSY: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry(
+    entry: table_entry(
         "fsync-busy",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &FSYNC_LATENCY_WHEN_BUSY_SETTING,
@@ -403,7 +398,7 @@ pub(crate) static CLUSTER_TIMINGS_TABLE: TableDefinition = TableDefinition {
     optionals: &[&OPTIONAL_KUBE_PROXY_MIN_SYNC_PERIOD, &OPTIONAL_POD_RESOURCE_RECLAIM_DELAY],
 };
 static OPTIONAL_KUBE_PROXY_MIN_SYNC_PERIOD: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry(
+    entry: table_entry(
         "proxy-min-sync",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &KUBE_PROXY_MIN_SYNC_PERIOD_SETTING,
@@ -420,7 +415,7 @@ static KUBE_PROXY_MIN_SYNC_PERIOD_SETTING: [Setting; 1] = [duration_setting(
      s (cluster/gce/gci/configure-helper.sh)",
 )];
 static OPTIONAL_POD_RESOURCE_RECLAIM_DELAY: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry(
+    entry: table_entry(
         "reclaim",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &POD_RESOURCE_RECLAIM_DELAY_SETTING,
@@ -436,7 +431,7 @@ static POD_RESOURCE_RECLAIM_DELAY_SETTING: [Setting; 1] = [distribution_setting(
     "kubernetes pkg/kubelet: a pod's resources are reclaimed in 0.5 to 3 s by housekeeping; since 1.22, in up to 1.1 \
      s by the pod worker",
 )];
-static CLUSTER_TIMINGS_TABLE_ENTRY: Entry = settings_table_entry(
+static CLUSTER_TIMINGS_TABLE_ENTRY: Entry = table_entry(
     "timings",
     "Network and component latencies that depend on the environment rather than on the Kubernetes version.",
     &TIMINGS_SETTINGS,

@@ -1,4 +1,4 @@
-//! The tables that describe the cluster: its control plane, node pools and cloud provider.
+//! The tables that describe the cluster: its control plane and node pools.
 
 pub(super) mod balancer_records;
 pub(super) mod cluster;

@@ -1,8 +1,8 @@
 //! Setting definitions for `[[node_pool]]`, instances, node groups and `[cluster.cloud]`.
 
 use crate::config::constructors::{
-    NODE_CAPACITY_MISSING_UNIT_THRESHOLD, bool_setting, count_setting, distribution_setting, duration_setting,
-    estimate, nonzero_duration_setting, resource_setting, setting, settings_table_entry,
+    MIN_UNITLESS_CAPACITY, bool_setting, count_setting, distribution_setting, duration_setting, estimate,
+    nonzero_duration_setting, resource_setting, setting, table_entry,
 };
 use crate::config::{Kind, Resource, Setting};
 use crate::scenario::settings::section::{OptionalSetting, PresetCatalog, TableDefinition};
@@ -12,7 +12,7 @@ const KOPS_DEFAULT_INSTANCE_TYPE_SOURCE: &str =
 
 /// The basic settings of `[[node_pool]]`, without its name and nested tables.
 pub(crate) static NODE_POOL_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "node-pool",
         "A pool of identical worker nodes.",
         &NODE_POOL_SETTINGS,
@@ -40,7 +40,7 @@ static NODE_POOL_SETTINGS: [Setting; 8] = [
     resource_setting(
         "cpu",
         Resource::Cpu,
-        NODE_CAPACITY_MISSING_UNIT_THRESHOLD,
+        MIN_UNITLESS_CAPACITY,
         1..=1_000_000,
         "2000",
         "Allocatable CPU of each node in the pool.",
@@ -49,7 +49,7 @@ static NODE_POOL_SETTINGS: [Setting; 8] = [
     resource_setting(
         "memory",
         Resource::Memory,
-        NODE_CAPACITY_MISSING_UNIT_THRESHOLD,
+        MIN_UNITLESS_CAPACITY,
         1..=100_000_000,
         "3800",
         "Allocatable memory of each node in the pool.",
@@ -152,7 +152,7 @@ const fn machine_settings(defaults: &MachineDefaults) -> [Setting; 6] {
 }
 
 static EC2_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "ec2",
         "An EC2 instance that kOps runs in an Auto Scaling group and that downloads its binaries at boot.",
         &EC2_SETTINGS,
@@ -173,7 +173,7 @@ static EC2_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
 });
 
 static EC2_PREBUILT_IMAGE_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "ec2-image",
         "An EC2 instance that boots from an image with all binaries preinstalled.",
         &EC2_PREBUILT_IMAGE_SETTINGS,
@@ -193,12 +193,7 @@ static EC2_PREBUILT_IMAGE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefa
 });
 
 static GCE_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
-        "gce",
-        "A Compute Engine instance, as provisioned by GKE.",
-        &GCE_SETTINGS,
-        &[GCE_BOOT_SOURCE],
-    ),
+    entry: &table_entry("gce", "A Compute Engine instance, as provisioned by GKE.", &GCE_SETTINGS, &[GCE_BOOT_SOURCE]),
     optionals: &[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD],
 };
 const GCE_BOOT_SOURCE: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: on GCE, usually 3 to 4 minutes from a \
@@ -213,7 +208,7 @@ static GCE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
 });
 
 static AZURE_VM_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "azure",
         "An instance in an Azure Virtual Machine Scale Set, as provisioned by AKS.",
         &AZURE_VM_SETTINGS,
@@ -233,7 +228,7 @@ static AZURE_VM_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
 });
 
 static IN_PLACE_HOST_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "in-place",
         "A host that is not replaced: its Kubernetes processes are stopped and restarted in place.",
         &IN_PLACE_HOST_SETTINGS,
@@ -253,7 +248,7 @@ static IN_PLACE_HOST_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults 
 });
 
 static OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry(
+    entry: table_entry(
         "shutdown-grace",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &SHUTDOWN_GRACE_SETTING,
@@ -272,7 +267,7 @@ static SHUTDOWN_GRACE_SETTING: [Setting; 1] = [duration_setting(
 )];
 
 static OPTIONAL_POOL_MIN_SIZE: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry(
+    entry: table_entry(
         "min-size",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &POOL_MIN_SIZE_SETTING,
@@ -290,7 +285,7 @@ static POOL_MIN_SIZE_SETTING: [Setting; 1] = [count_setting(
     AUTOSCALER_SOURCE,
 )];
 static OPTIONAL_POOL_MAX_SIZE: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry(
+    entry: table_entry(
         "max-size",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &POOL_MAX_SIZE_SETTING,
@@ -392,11 +387,11 @@ const fn node_group_settings(defaults: &NodeGroupDefaults) -> [Setting; 8] {
     ]
 }
 
-const HEALTH_CHECKS_OFF_SOURCE: &str = "rollproof's choice: instance health checks are off, so that automatic replacement \
-                   does not shorten injected faults; real Auto Scaling groups enable them";
+const HEALTH_CHECKS_OFF_SOURCE: &str = "rollproof's choice: instance health checks are off, so that automatic \
+                   replacement does not shorten injected faults; real Auto Scaling groups enable them";
 
 static AUTO_SCALING_GROUP_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "auto-scaling-group",
         "An AWS Auto Scaling group. It uses other zones when one has no capacity, and first terminates instances \
          with the oldest launch template.",
@@ -437,7 +432,7 @@ const NO_DRAIN_DEFAULT_AND_SOURCE: (&str, &str) =
     ("\"0s\"", "rollproof's choice: a cloud's node group does not drain nodes unless a lifecycle hook is installed");
 
 static MANAGED_NODE_GROUP_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "managed-node-group",
         "The Auto Scaling group of an EKS managed node group, in which zone rebalancing cannot be disabled.",
         &MANAGED_NODE_GROUP_SETTINGS,
@@ -448,7 +443,7 @@ static MANAGED_NODE_GROUP_PRESET_TABLE: TableDefinition = TableDefinition {
 const REBALANCE_SOURCE: &str = "aws/containers-roadmap issue 1453";
 
 static GCE_INSTANCE_GROUP_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "instance-group",
         "A Compute Engine managed instance group. GKE creates one per zone.",
         &INSTANCE_GROUP_SETTINGS,
@@ -472,7 +467,7 @@ static INSTANCE_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDef
 });
 
 static AZURE_SCALE_SET_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "scale-set",
         "An Azure Virtual Machine Scale Set that spans a fixed set of zones.",
         &SCALE_SET_SETTINGS,
@@ -491,7 +486,7 @@ static SCALE_SET_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDefaults
 });
 
 static OPTIONAL_ZONE_INSTANCE_CAPACITY: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry(
+    entry: table_entry(
         "zone-capacity",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &ZONE_CAPACITY_SETTING,
@@ -511,7 +506,7 @@ static ZONE_CAPACITY_SETTING: [Setting; 1] = [count_setting(
 
 /// The settings of `[cluster.cloud]`.
 pub(crate) static CLOUD_SETTINGS_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "cloud",
         "The cloud account that the cluster's instances run in.",
         &[],
@@ -520,7 +515,7 @@ pub(crate) static CLOUD_SETTINGS_TABLE: TableDefinition = TableDefinition {
     optionals: &[&OPTIONAL_INSTANCE_QUOTA],
 };
 static OPTIONAL_INSTANCE_QUOTA: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry(
+    entry: table_entry(
         "quota",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &INSTANCE_QUOTA_SETTING,

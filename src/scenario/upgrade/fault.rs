@@ -68,8 +68,8 @@ impl From<Trigger> for FaultTiming {
     }
 }
 
-/// The `Trigger` of a fault that fires `offset` after a percentage of the upgrade. `Trigger` has no variant for that, so
-/// this uses a cluster-wide phase that no upgrade tool ever starts.
+/// The `Trigger` of a fault that fires `offset` after a percentage of the upgrade. `Trigger` has no variant for that,
+/// so this uses a cluster-wide phase that no upgrade tool ever starts.
 const fn placeholder_for_percent_trigger(offset: Span) -> Trigger {
     Trigger::Phase { unit: PlanUnit::Cluster, phase: StepPhase::Transition, offset }
 }

@@ -146,8 +146,8 @@ pub(in crate::scenario) fn check_etcd_upgrade(
         }
         if to.at_least(3, 7) && from < MIN_ETCD_FOR_UPGRADE_TO_3_7 {
             let message = format!(
-                "upgrading etcd from {from} to {to} is not supported: every member must run {MIN_ETCD_FOR_UPGRADE_TO_3_7} or \
-                 later first"
+                "upgrading etcd from {from} to {to} is not supported: every member must run \
+                 {MIN_ETCD_FOR_UPGRADE_TO_3_7} or later first"
             );
             let help = format!(
                 "upgrade etcd to {MIN_ETCD_FOR_UPGRADE_TO_3_7} first, and set `cluster.etcd.version.from` to match"

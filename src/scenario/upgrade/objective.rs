@@ -2,9 +2,7 @@
 
 use super::strategy::Chosen;
 use crate::base::{DynSort, Span};
-use crate::config::constructors::{
-    count_setting, duration_setting, nonzero_duration_setting, setting, settings_table_entry,
-};
+use crate::config::constructors::{count_setting, duration_setting, nonzero_duration_setting, setting, table_entry};
 use crate::config::quantity::LONGEST;
 use crate::config::{Item, Kind, Problem, Setting, code};
 use crate::observe::laws::{self, Completion, Objective};
@@ -30,7 +28,7 @@ const NO_LIMIT_KEYWORD: &str = "any";
 pub const EXPOSED_KEY: &str = "max_exposed";
 
 pub(crate) static OBJECTIVE_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "objective",
         "The limits that an upgrade must stay within for the verdict to be HOLDS.",
         &OBJECTIVE_SETTINGS,
@@ -53,7 +51,7 @@ static OBJECTIVE_SETTINGS: [Setting; 1] = [setting(
     ZERO_DOWNTIME_DEFAULT_SOURCE,
 )];
 static OPTIONAL_MAX_LOST_REQUESTS: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry(
+    entry: table_entry(
         "max-lost",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &MAX_LOST_REQUESTS_SETTING,
@@ -71,7 +69,7 @@ static MAX_LOST_REQUESTS_SETTING: [Setting; 1] = [count_setting(
     ZERO_DOWNTIME_DEFAULT_SOURCE,
 )];
 static OPTIONAL_MAX_TIME_AT_RISK: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry(
+    entry: table_entry(
         "max-exposed",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &MAX_TIME_AT_RISK_SETTING,
@@ -88,7 +86,7 @@ static MAX_TIME_AT_RISK_SETTING: [Setting; 1] = [duration_setting(
     ZERO_DOWNTIME_DEFAULT_SOURCE,
 )];
 static OPTIONAL_MAX_QUORUM_LOSSES: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry(
+    entry: table_entry(
         "quorum-breaks",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &MAX_QUORUM_LOSSES_SETTING,
@@ -106,7 +104,7 @@ static MAX_QUORUM_LOSSES_SETTING: [Setting; 1] = [count_setting(
     ZERO_DOWNTIME_DEFAULT_SOURCE,
 )];
 static OPTIONAL_MAX_API_OUTAGE: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry(
+    entry: table_entry(
         "max-api-gap",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &MAX_API_OUTAGE_SETTING,
@@ -122,7 +120,7 @@ static MAX_API_OUTAGE_SETTING: [Setting; 1] = [duration_setting(
     ZERO_DOWNTIME_DEFAULT_SOURCE,
 )];
 static OPTIONAL_MAX_API_DEGRADED_TIME: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry(
+    entry: table_entry(
         "max-api-degraded",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &MAX_API_DEGRADED_TIME_SETTING,
@@ -141,17 +139,12 @@ static MAX_API_DEGRADED_TIME_SETTING: [Setting; 1] = [duration_setting(
 
 /// The keys of `[objective]` that `[objective.faults.N]` does not have.
 pub(crate) static FAULT_FREE_OBJECTIVE_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
-        "duration",
-        "The time limit for the whole upgrade.",
-        &[],
-        &[NO_DEADLINE_DEFAULT_SOURCE],
-    ),
+    entry: &table_entry("duration", "The time limit for the whole upgrade.", &[], &[NO_DEADLINE_DEFAULT_SOURCE]),
     optionals: &[&OPTIONAL_MAX_UPGRADE_DURATION],
 };
 const NO_DEADLINE_DEFAULT_SOURCE: &str = "rollproof's choice: an upgrade may take any time unless you set a limit";
 static OPTIONAL_MAX_UPGRADE_DURATION: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry(
+    entry: table_entry(
         "max-duration",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &MAX_UPGRADE_DURATION_SETTING,
@@ -172,7 +165,7 @@ static MAX_UPGRADE_DURATION_SETTING: [Setting; 1] = [nonzero_duration_setting(
 const DEFAULT_MAINTENANCE_WINDOW_COUNT: u64 = 7;
 
 pub(crate) static SIMULATION_LIMITS_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "limits",
         "Limits on the length of a simulation run.",
         &SIMULATION_LIMIT_SETTINGS,

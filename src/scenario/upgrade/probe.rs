@@ -2,7 +2,7 @@
 
 use crate::base::IdVec;
 use crate::config::constructors::{
-    distribution_setting, duration_setting, estimate, nonzero_duration_setting, settings_table_entry,
+    distribution_setting, duration_setting, estimate, nonzero_duration_setting, table_entry,
 };
 use crate::config::{Item, Problem, Reader, Setting, code};
 use crate::fault::{Aim, Target};
@@ -13,7 +13,7 @@ use crate::world::spec::{PlaneProbeSpec, ProbeKind, ProbeTarget, Spec};
 
 /// The settings of `[[probe]]`, except `name`, `kind` and `target`.
 pub(crate) static SYNTHETIC_PROBE_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "probe",
         "A synthetic probe: a client that sends requests to etcd or the API server and records the results. It adds \
          simulation events and control-plane load.",
@@ -58,7 +58,7 @@ static SYNTHETIC_PROBE_SETTINGS: [Setting; 5] = [
     ),
 ];
 static OPTIONAL_MAX_IN_FLIGHT_REQUESTS: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry(
+    entry: table_entry(
         "in-flight-max",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &MAX_IN_FLIGHT_REQUESTS_SETTING,
@@ -76,7 +76,7 @@ static MAX_IN_FLIGHT_REQUESTS_SETTING: [Setting; 1] = [crate::config::constructo
     ARBITRARY_DEFAULT_SOURCE,
 )];
 static OPTIONAL_PROBE_STOP_TIME: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry(
+    entry: table_entry(
         "until",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &PROBE_STOP_TIME_SETTING,
@@ -170,7 +170,8 @@ fn read_probe_target(ctx: &ReadContext<'_>, item: &Item<'_>, kind: ProbeKind, sp
             Ok(_) | Err(_) => {
                 let message = format!("`{label}` is not a valid target for a synthetic probe");
                 let help = format!(
-                    "set `target` to `{EACH_MEMBER_TARGET_KEYWORD}`, `{LOAD_BALANCER_TARGET_KEYWORD}`, or a control-plane node such as `master-1`"
+                    "set `target` to `{EACH_MEMBER_TARGET_KEYWORD}`, `{LOAD_BALANCER_TARGET_KEYWORD}`, or a \
+                     control-plane node such as `master-1`"
                 );
                 ctx.problems.report(Problem::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
                 None

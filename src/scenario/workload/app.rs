@@ -2,8 +2,8 @@
 
 use super::apis;
 use super::app_records::{
-    CONTAINER_PROBE_TABLE, FEATURE_ABSENT_BY_DEFAULT_SOURCE, HPA_TABLE, INGRESS_CONTROLLER_PRESETS,
-    RELEASE_DEFECT_TABLE, SIDECAR_TABLE, VOLUME_TABLE, WORKLOAD_TABLE,
+    ABSENT_BY_DEFAULT_SOURCE, CONTAINER_PROBE_TABLE, HPA_TABLE, INGRESS_CONTROLLER_PRESETS, RELEASE_DEFECT_TABLE,
+    SIDECAR_TABLE, VOLUME_TABLE, WORKLOAD_TABLE,
 };
 use super::network::{CNI_PROXY_ADDON_NAME, ParsedWorkloadNetwork};
 use super::pdb::{self, ParsedPdb};
@@ -52,7 +52,7 @@ pub(crate) struct ParsedApp<'a> {
 
 impl ParsedApp<'_> {
     /// The location of `key`, or of the workload itself if the key is not set.
-    pub(crate) fn source_location_of_key(&self, key: &str) -> Place {
+    pub(crate) fn key_location(&self, key: &str) -> Place {
         self.fields.location_if_set(key).unwrap_or(self.place)
     }
 }
@@ -101,8 +101,7 @@ fn read_hpa(
     cpu_request: u64,
 ) -> (Option<HpaSpec>, Option<(String, Place)>) {
     if !item.is_given() || is_none_keyword(item) {
-        let comment =
-            if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
+        let comment = if item.is_given() { String::new() } else { format!("  # default: {ABSENT_BY_DEFAULT_SOURCE}") };
         ctx.resolved_toml.write_line(&format!("hpa = \"{FEATURE_DISABLED_KEYWORD}\"{comment}"));
         return (None, None);
     }
@@ -238,8 +237,7 @@ fn read_eligible_pools(
 
 fn read_probe(ctx: &mut ReadContext<'_>, header: &str, name: &str, item: &Item<'_>) -> Option<ProbeSpec> {
     if !item.is_given() || is_none_keyword(item) {
-        let comment =
-            if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
+        let comment = if item.is_given() { String::new() } else { format!("  # default: {ABSENT_BY_DEFAULT_SOURCE}") };
         ctx.resolved_toml.write_line(&format!("{name} = \"{FEATURE_DISABLED_KEYWORD}\"{comment}"));
         return None;
     }
@@ -273,8 +271,7 @@ fn is_none_keyword(item: &Item<'_>) -> bool {
 
 fn read_pdb(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> Option<ParsedPdb> {
     if !item.is_given() || is_none_keyword(item) {
-        let comment =
-            if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
+        let comment = if item.is_given() { String::new() } else { format!("  # default: {ABSENT_BY_DEFAULT_SOURCE}") };
         ctx.resolved_toml.write_line(&format!("pdb = \"{FEATURE_DISABLED_KEYWORD}\"{comment}"));
         return None;
     }
@@ -288,8 +285,7 @@ fn read_pdb(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> Option<
 
 fn read_volume(ctx: &mut ReadContext<'_>, header: &str, kind: WorkloadKind, item: &Item<'_>) -> Option<VolumeSpec> {
     if !item.is_given() || is_none_keyword(item) {
-        let comment =
-            if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
+        let comment = if item.is_given() { String::new() } else { format!("  # default: {ABSENT_BY_DEFAULT_SOURCE}") };
         ctx.resolved_toml.write_line(&format!("volume = \"{FEATURE_DISABLED_KEYWORD}\"{comment}"));
         return None;
     }

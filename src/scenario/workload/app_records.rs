@@ -2,8 +2,8 @@
 
 use crate::base::Span;
 use crate::config::constructors::{
-    POD_REQUEST_MISSING_UNIT_THRESHOLD, bool_setting, count_setting, distribution_setting, duration_setting, estimate,
-    nonzero_duration_setting, resource_setting, setting, settings_table_entry,
+    MIN_UNITLESS_REQUEST, bool_setting, count_setting, distribution_setting, duration_setting, estimate,
+    nonzero_duration_setting, resource_setting, setting, table_entry,
 };
 use crate::config::quantity::LONGEST;
 use crate::config::{Kind, Resource, Setting};
@@ -14,7 +14,7 @@ const CORE_SOURCE: &str = "kubernetes pkg/apis/core/v1/defaults.go";
 
 /// The top-level settings of `[app.NAME]`.
 pub(crate) static WORKLOAD_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry("app", "A workload and its Service.", &WORKLOAD_SETTINGS, &[APPS_SOURCE, CORE_SOURCE]),
+    entry: &table_entry("app", "A workload and its Service.", &WORKLOAD_SETTINGS, &[APPS_SOURCE, CORE_SOURCE]),
     optionals: &[
         &OPTIONAL_ELIGIBLE_NODE_POOLS,
         &OPTIONAL_POD_CONCURRENCY_LIMIT,
@@ -81,7 +81,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
     resource_setting(
         "cpu",
         Resource::Cpu,
-        POD_REQUEST_MISSING_UNIT_THRESHOLD,
+        MIN_UNITLESS_REQUEST,
         0..=1_000_000,
         "100",
         "CPU request of each pod (resources.requests.cpu).",
@@ -90,7 +90,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
     resource_setting(
         "memory",
         Resource::Memory,
-        POD_REQUEST_MISSING_UNIT_THRESHOLD,
+        MIN_UNITLESS_REQUEST,
         0..=100_000_000,
         "200",
         "Memory request of each pod (resources.requests.memory).",
@@ -225,7 +225,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
     ),
 ];
 static OPTIONAL_ELIGIBLE_NODE_POOLS: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry(
+    entry: table_entry(
         "pool",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &ELIGIBLE_NODE_POOLS_SETTING,
@@ -243,7 +243,7 @@ static ELIGIBLE_NODE_POOLS_SETTING: [Setting; 1] = [setting(
     "kubernetes: a pod without a nodeSelector can run on any node",
 )];
 static OPTIONAL_POD_CONCURRENCY_LIMIT: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry(
+    entry: table_entry(
         "concurrency",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &POD_CONCURRENCY_LIMIT_SETTING,
@@ -262,7 +262,7 @@ static POD_CONCURRENCY_LIMIT_SETTING: [Setting; 1] = [count_setting(
     "Go net/http: one goroutine per connection, with no limit",
 )];
 static OPTIONAL_LATENCY_WHEN_BUSY: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry(
+    entry: table_entry(
         "latency-busy",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &LATENCY_WHEN_BUSY_SETTING,
@@ -280,7 +280,7 @@ static LATENCY_WHEN_BUSY_SETTING: [Setting; 1] = [distribution_setting(
      set",
 )];
 static OPTIONAL_ROLLOUT_RESTART_TIME: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry(
+    entry: table_entry(
         "restart-at",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &ROLLOUT_RESTART_TIME_SETTING,
@@ -299,7 +299,7 @@ static ROLLOUT_RESTART_TIME_SETTING: [Setting; 1] = [duration_setting(
 
 /// The settings of a workload's `readiness`, `liveness` and `startup` probes.
 pub(crate) static CONTAINER_PROBE_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "probe",
         "A readiness, liveness or startup probe that the kubelet runs.",
         &PROBE_SETTINGS,
@@ -347,12 +347,12 @@ static PROBE_SETTINGS: [Setting; 5] = [
     ),
 ];
 /// The source cited when a workload defaults to having no probe, PodDisruptionBudget, HPA or volume.
-pub(crate) const FEATURE_ABSENT_BY_DEFAULT_SOURCE: &str =
+pub(crate) const ABSENT_BY_DEFAULT_SOURCE: &str =
     "kubernetes: a workload has this feature only if its manifests define it";
 
 /// The settings of `[app.NAME.volume]`.
 pub(crate) static VOLUME_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "volume",
         "A ReadWriteOnce PersistentVolume: one per pod of a StatefulSet, or one shared by all pods of a Deployment.",
         &VOLUME_SETTINGS,
@@ -384,7 +384,7 @@ static VOLUME_SETTINGS: [Setting; 3] = [
 ];
 /// The settings of `[app.NAME.sidecar]`.
 pub(crate) static SIDECAR_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "sidecar",
         "A sidecar container that the workload's requests pass through, such as a service mesh proxy.",
         &SIDECAR_SETTINGS,
@@ -418,7 +418,7 @@ static SIDECAR_SETTINGS: [Setting; 3] = [
 
 /// The settings of `[app.NAME.hpa]`.
 pub(crate) static HPA_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "hpa",
         "A HorizontalPodAutoscaler (HPA) for the workload.",
         &HPA_SETTINGS,
@@ -459,7 +459,7 @@ static HPA_SETTINGS: [Setting; 4] = [
     ),
 ];
 static OPTIONAL_HPA_TARGET_RATE: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry("target", OptionalSetting::PLACEHOLDER_DESCRIPTION, &HPA_TARGET_SETTING, &[HPA_SOURCE]),
+    entry: table_entry("target", OptionalSetting::PLACEHOLDER_DESCRIPTION, &HPA_TARGET_SETTING, &[HPA_SOURCE]),
     disabling_keyword: "cpu",
     is_unset_by_default: true,
 };
@@ -471,7 +471,7 @@ static HPA_TARGET_SETTING: [Setting; 1] = [setting(
     "kubernetes: a per-pod request rate is a custom metric and needs a metrics adapter",
 )];
 static OPTIONAL_HPA_METRICS_SERVER: OptionalSetting = OptionalSetting {
-    entry: settings_table_entry(
+    entry: table_entry(
         "metrics",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &HPA_METRICS_SERVER_SETTING,
@@ -491,13 +491,13 @@ static HPA_METRICS_SERVER_SETTING: [Setting; 1] = [setting(
 
 /// The ingress controller presets for `[app.NAME.router]`.
 pub(crate) static INGRESS_CONTROLLER_PRESETS: PresetCatalog = PresetCatalog {
-    description: "Makes the workload an ingress controller, which watches EndpointSlices and routes directly to backend \
-        pods.",
+    description: "Makes the workload an ingress controller, which watches EndpointSlices and routes directly to \
+        backend pods.",
     presets: &[&INGRESS_NGINX_PRESET_TABLE, &ENVOY_PRESET_TABLE],
     source: "rollproof's choice: the default ingress controller is ingress-nginx, because it is the most common",
 };
 static INGRESS_NGINX_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "nginx",
         "The ingress-nginx controller.",
         &NGINX_SETTINGS,
@@ -506,7 +506,7 @@ static INGRESS_NGINX_PRESET_TABLE: TableDefinition = TableDefinition {
     optionals: &[],
 };
 static ENVOY_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "envoy",
         "Envoy, with endpoint updates pushed by its control plane.",
         &ENVOY_SETTINGS,
@@ -523,8 +523,8 @@ const ENDPOINT_SYNC_INTERVAL_HELP: &str =
     "Minimum interval between the ingress controller's endpoint syncs; 0s means no limit.";
 const ENDPOINT_APPLY_DELAY_HELP: &str =
     "Time from the start of an endpoint sync until the ingress controller routes to the new endpoints.";
-const UPSTREAM_RETRY_COUNT_HELP: &str = "Number of other backend pods to try when a pod is unreachable or, for idempotent \
-    requests, fails mid-request (proxy_next_upstream error timeout).";
+const UPSTREAM_RETRY_COUNT_HELP: &str = "Number of other backend pods to try when a pod is unreachable or, for \
+    idempotent requests, fails mid-request (proxy_next_upstream error timeout).";
 const CONNECT_TIMEOUT_HELP: &str = "Timeout for the ingress controller's connection attempt to a backend pod.";
 const KEEP_ALIVE_HELP: &str = "Whether the ingress controller uses keep-alive connections to backend pods.";
 static NGINX_SETTINGS: [Setting; 5] = [
@@ -549,7 +549,7 @@ static ENVOY_SETTINGS: [Setting; 5] = [
 
 /// The settings of `[app.NAME.flaw]`: defects of a workload's new version.
 pub(crate) static RELEASE_DEFECT_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "flaw",
         "Defects to simulate in each new version (pod template) of the workload.",
         &RELEASE_DEFECT_SETTINGS,
@@ -582,22 +582,3 @@ static RELEASE_DEFECT_SETTINGS: [Setting; 3] = [
         NO_DEFECTS_SOURCE,
     ),
 ];
-
-/// The settings of a PodDisruptionBudget (`pdb` or `[[budget]]`), except `min_available` and `max_unavailable`.
-pub(crate) static PDB_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
-        "pdb",
-        "A PodDisruptionBudget (PDB). Set either `min_available` or `max_unavailable`.",
-        &PDB_SETTINGS,
-        &["kubernetes KEP-3017"],
-    ),
-    optionals: &[],
-};
-static PDB_SETTINGS: [Setting; 1] = [setting(
-    "unhealthy_pod_eviction",
-    Kind::Choice(&["IfHealthyBudget", "AlwaysAllow"]),
-    "\"IfHealthyBudget\"",
-    "The PDB's unhealthyPodEvictionPolicy (since 1.27). `AlwaysAllow` permits evicting a pod that is not Ready even \
-     when the PDB is not met.",
-    "kubernetes KEP-3017",
-)];

@@ -12,6 +12,7 @@ pub(super) mod role;
 pub(super) mod rollout;
 pub(super) mod rollout_records;
 pub(super) mod service_balancer_records;
+mod service_balancer_settings;
 pub(super) mod traffic;
 pub(super) mod traffic_records;
 pub(super) mod webhook;

@@ -177,7 +177,7 @@ fn check_single_service_proxy(plugin: &ParsedApp<'_>, apps: &[ParsedApp<'_>], pr
         let message =
             format!("`{}` replaces kube-proxy, but `{}` also implements Services", plugin.spec.name, other.spec.name);
         let help = "remove the other workload, or set `addon = \"cni\"` on this one";
-        problems.report(Problem::error(code::VALUE, message, plugin.source_location_of_key("addon")).help(help));
+        problems.report(Problem::error(code::VALUE, message, plugin.key_location("addon")).help(help));
     }
 }
 

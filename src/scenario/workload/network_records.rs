@@ -1,8 +1,7 @@
 //! Setting definitions for lameduck periods, DNS queries, address caches and announced Service addresses.
 
 use crate::config::constructors::{
-    bool_setting, distribution_setting, duration_setting, estimate, nonzero_duration_setting, setting,
-    settings_table_entry,
+    bool_setting, distribution_setting, duration_setting, estimate, nonzero_duration_setting, setting, table_entry,
 };
 use crate::config::{Kind, Setting};
 use crate::scenario::settings::section::{PresetCatalog, TableDefinition};
@@ -11,7 +10,7 @@ const COREDNS_HEALTH_PLUGIN_SOURCE: &str = "coredns plugin/health/README.md";
 
 /// The keys of `[app.NAME]` that delay a process's reaction to SIGTERM.
 pub(crate) static LAMEDUCK_PERIOD_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "lameduck",
         "A period after SIGTERM in which the process keeps serving.",
         &LAMEDUCK_SETTINGS,
@@ -39,7 +38,7 @@ const CONNTRACK_CLEANUP_SOURCE: &str = "kubernetes pkg/proxy/conntrack/cleanup.g
 
 /// The settings of a client group's `dns_queries`.
 pub(crate) static DNS_QUERIES_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "dns-queries",
         "Makes the requests DNS queries over UDP. A conntrack entry sends all queries from one source port to the same \
          pod, until that pod's endpoint is no longer serving.",
@@ -70,7 +69,7 @@ const GRPC_DNS_RESOLVER_SOURCE: &str = "grpc-go internal/resolver/dns/dns_resolv
 
 /// The settings of a client group's `address_cache`.
 pub(crate) static CLIENT_ADDRESS_CACHE_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "address-cache",
         "Makes the clients connect directly to the pod addresses that DNS returns for a headless Service, and keep \
          them until their next lookup.",
@@ -98,8 +97,8 @@ static ADDRESS_CACHE_SETTINGS: [Setting; 2] = [
 
 /// The presets for `[app.NAME.l2_announcement]`.
 pub(crate) static L2_ANNOUNCEMENT_PRESETS: PresetCatalog = PresetCatalog {
-    description: "Gives a Service of type LoadBalancer an address that one node at a time announces on the local network, \
-        in place of a cloud load balancer.",
+    description: "Gives a Service of type LoadBalancer an address that one node at a time announces on the local \
+        network, in place of a cloud load balancer.",
     presets: &[&METALLB_PRESET_TABLE, &CILIUM_PRESET_TABLE],
     source: "rollproof's choice: the default is MetalLB in layer 2 mode",
 };
@@ -108,7 +107,7 @@ const METALLB_SPEAKER_SOURCE: &str = "metallb speaker/layer2_controller.go";
 const CILIUM_DOCS_SOURCE: &str = "cilium Documentation/network/l2-announcements.rst";
 
 static METALLB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry("metallb", "MetalLB in layer 2 mode.", &METALLB_SETTINGS, &[METALLB_SPEAKER_SOURCE]),
+    entry: &table_entry("metallb", "MetalLB in layer 2 mode.", &METALLB_SETTINGS, &[METALLB_SPEAKER_SOURCE]),
     optionals: &[],
 };
 static METALLB_SETTINGS: [Setting; 6] = l2_announcement_settings(&L2AnnouncementDefaults {
@@ -123,7 +122,7 @@ static METALLB_SETTINGS: [Setting; 6] = l2_announcement_settings(&L2Announcement
 });
 
 static CILIUM_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry("cilium", "Cilium's L2 announcements.", &CILIUM_SETTINGS, &[CILIUM_DOCS_SOURCE]),
+    entry: &table_entry("cilium", "Cilium's L2 announcements.", &CILIUM_SETTINGS, &[CILIUM_DOCS_SOURCE]),
     optionals: &[],
 };
 static CILIUM_SETTINGS: [Setting; 6] = l2_announcement_settings(&L2AnnouncementDefaults {
@@ -157,7 +156,8 @@ const fn l2_announcement_settings(defaults: &L2AnnouncementDefaults) -> [Setting
             Kind::Choice(&["hash", "lease"]),
             defaults.election,
             "How the announcing node is chosen. `hash`: the first eligible node in a fixed order, so the address \
-             returns to a restarted node; `lease`: the node that acquires a Lease through the API, which then keeps it.",
+             returns to a restarted node; `lease`: the node that acquires a Lease through the API, which then keeps \
+             it.",
             defaults.source,
         ),
         distribution_setting(
@@ -187,7 +187,8 @@ const fn l2_announcement_settings(defaults: &L2AnnouncementDefaults) -> [Setting
         bool_setting(
             "honors_exclude_label",
             defaults.honors_exclude_label,
-            "Whether a node with the label node.kubernetes.io/exclude-from-external-load-balancers gives up the address.",
+            "Whether a node with the label node.kubernetes.io/exclude-from-external-load-balancers gives up the \
+             address.",
             defaults.source,
         ),
     ]

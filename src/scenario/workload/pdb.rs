@@ -1,14 +1,34 @@
 //! PodDisruptionBudgets (PDBs): a workload's own `pdb`, and `[[budget]]` tables that cover several workloads.
 
 use super::app::ParsedApp;
-use super::app_records::PDB_TABLE;
 use crate::base::{Id, IntOrPercent};
+use crate::config::constructors::{setting, table_entry};
 use crate::config::printed::printed_value;
-use crate::config::{Item, Problem, Reader, code};
+use crate::config::{Item, Kind, Problem, Reader, Setting, code};
 use crate::scenario::context::{ReadContext, toml_string_literal};
-use crate::scenario::settings::section::{TableValues, find_name_index_or_report};
+use crate::scenario::settings::section::{TableDefinition, TableValues, find_name_index_or_report};
 use crate::world::ids::AppId;
 use crate::world::spec::{BudgetRule, BudgetSpec, UnhealthyEviction};
+
+/// The settings of a PodDisruptionBudget (`pdb` or `[[budget]]`), except `min_available` and `max_unavailable`.
+pub(crate) static PDB_TABLE: TableDefinition = TableDefinition {
+    entry: &table_entry(
+        "pdb",
+        "A PodDisruptionBudget (PDB). Set either `min_available` or `max_unavailable`.",
+        &PDB_SETTINGS,
+        &["kubernetes KEP-3017"],
+    ),
+    optionals: &[],
+};
+
+static PDB_SETTINGS: [Setting; 1] = [setting(
+    "unhealthy_pod_eviction",
+    Kind::Choice(&["IfHealthyBudget", "AlwaysAllow"]),
+    "\"IfHealthyBudget\"",
+    "The PDB's unhealthyPodEvictionPolicy (since 1.27). `AlwaysAllow` permits evicting a pod that is not Ready even \
+     when the PDB is not met.",
+    "kubernetes KEP-3017",
+)];
 
 /// The rule and eviction policy of a PodDisruptionBudget, and its lines in the resolved scenario.
 pub(crate) struct ParsedPdb {

@@ -1,6 +1,6 @@
 //! Setting definitions for `[app.NAME.rollout]`, for each kind of workload.
 
-use crate::config::constructors::{count_setting, duration_setting, setting, settings_table_entry};
+use crate::config::constructors::{count_setting, duration_setting, setting, table_entry};
 use crate::config::{Kind, Setting};
 use crate::scenario::settings::section::TableDefinition;
 
@@ -8,7 +8,7 @@ const APPS_SOURCE: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
 
 /// The update strategy settings of a Deployment.
 pub(crate) static DEPLOYMENT_ROLLOUT_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "rollout",
         "How the Deployment replaces its pods.",
         &DEPLOYMENT_ROLLOUT_SETTINGS,
@@ -52,7 +52,7 @@ static DEPLOYMENT_ROLLOUT_SETTINGS: [Setting; 6] = [
 
 /// The update strategy settings of a StatefulSet.
 pub(crate) static STATEFUL_SET_ROLLOUT_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "stateful-rollout",
         "How the StatefulSet replaces its pods.",
         &STATEFUL_SET_ROLLOUT_SETTINGS,
@@ -84,7 +84,7 @@ static STATEFUL_SET_ROLLOUT_SETTINGS: [Setting; 5] = [
 
 /// The update strategy settings of a DaemonSet.
 pub(crate) static DAEMON_SET_ROLLOUT_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "daemon-rollout",
         "How the DaemonSet replaces its pods.",
         &DAEMON_SET_ROLLOUT_SETTINGS,

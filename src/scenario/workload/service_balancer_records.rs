@@ -3,14 +3,12 @@
 //! Values that a controller configures come from that controller's source code. How quickly a cloud applies changes is
 //! not documented, so those delays come from published measurements where available, and are estimates otherwise.
 
-use crate::config::constructors::{
-    bool_setting, count_setting, distribution_setting, duration_setting, estimate, nonzero_duration_setting, setting,
-    settings_table_entry,
+use super::service_balancer_settings::{
+    BalancerDefaults, HealthCheckDefaults, PropagationDelays, TargetRemovalDefaults, balancer_settings,
 };
-use crate::config::{Kind, Setting};
-use crate::scenario::platform::balancer_records::{
-    ELB_RETRY_DEFAULTS, NLB_RETRY_DEFAULTS, RetryDefaults, retry_settings,
-};
+use crate::config::Setting;
+use crate::config::constructors::{estimate, table_entry};
+use crate::scenario::platform::balancer_records::{ELB_RETRY_DEFAULTS, NLB_RETRY_DEFAULTS, RetryDefaults};
 use crate::scenario::settings::section::{PresetCatalog, TableDefinition};
 
 /// The presets for `[app.NAME.load_balancer]`.
@@ -33,191 +31,10 @@ pub(crate) static SERVICE_LOAD_BALANCER_PRESETS: PresetCatalog = PresetCatalog {
     source: "kubernetes cloud-provider aws.go: a Classic ELB unless an annotation selects another type",
 };
 
-/// The defaults of one Service load balancer preset, as TOML values, and their sources.
-struct BalancerDefaults {
-    source: &'static str,
-    traffic_policy: &'static str,
-    health_checks: HealthCheckDefaults,
-    delays: PropagationDelays,
-    targets_pods: &'static str,
-    balances_per_request: &'static str,
-    retry: RetryDefaults,
-    fail_open: (&'static str, &'static str),
-    target_removal: TargetRemovalDefaults,
-    readiness_gate: (&'static str, &'static str),
-}
-
-/// A load balancer's health check defaults, as TOML values.
-struct HealthCheckDefaults {
-    interval: &'static str,
-    timeout: &'static str,
-    unhealthy_threshold: &'static str,
-    healthy_threshold: &'static str,
-}
-
-/// How long a load balancer takes to apply health and registration changes, as TOML values.
-struct PropagationDelays {
-    source: &'static str,
-    propagation: &'static str,
-    deregistration: &'static str,
-    registration: &'static str,
-}
-
-/// How a load balancer treats open connections to a deregistered or unhealthy target. Pairs are a default and its
-/// source.
-struct TargetRemovalDefaults {
-    on_deregistered: (&'static str, &'static str),
-    draining_timeout: &'static str,
-    on_unhealthy: (&'static str, &'static str),
-}
-
-const NO_READINESS_GATE_DEFAULT_AND_SOURCE: (&str, &str) =
-    ("false", "kubernetes: a pod has no readiness gates by default");
-
-const fn balancer_settings(defaults: &BalancerDefaults) -> [Setting; 17] {
-    let [interval, timeout, unhealthy, healthy] = health_check_settings(defaults.source, &defaults.health_checks);
-    let [propagation, deregistration, registration] = propagation_delay_settings(&defaults.delays);
-    let [on_deregistered, draining, on_down] = target_removal_settings(&defaults.target_removal);
-    let [next_tries, connect_timeout] = retry_settings(&defaults.retry);
-    [
-        setting(
-            "external_traffic_policy",
-            Kind::Choice(&["Cluster", "Local"]),
-            defaults.traffic_policy,
-            "The Service's externalTrafficPolicy: with `Cluster` a node forwards traffic to any endpoint; with \
-             `Local`, only to pods on that node.",
-            "kubernetes pkg/apis/core/v1/defaults.go",
-        ),
-        interval,
-        timeout,
-        unhealthy,
-        healthy,
-        propagation,
-        deregistration,
-        registration,
-        bool_setting(
-            "to_pods",
-            defaults.targets_pods,
-            "Whether the load balancer's targets are pod IPs (true) or nodes (false).",
-            defaults.source,
-        ),
-        bool_setting(
-            "per_request",
-            defaults.balances_per_request,
-            "Whether the load balancer picks a target for each request (layer 7, over its own connections) or for \
-             each connection (layer 4).",
-            defaults.source,
-        ),
-        next_tries,
-        connect_timeout,
-        bool_setting(
-            "fail_open",
-            defaults.fail_open.0,
-            "Whether the load balancer sends new connections to all registered targets, instead of to none, when \
-             every target is unhealthy.",
-            defaults.fail_open.1,
-        ),
-        on_deregistered,
-        draining,
-        on_down,
-        bool_setting(
-            "readiness_gate",
-            defaults.readiness_gate.0,
-            "Whether a readiness gate keeps a new pod from being Ready until the load balancer reports it healthy. \
-             Requires `to_pods = true`.",
-            defaults.readiness_gate.1,
-        ),
-    ]
-}
-
-const fn health_check_settings(source: &'static str, defaults: &HealthCheckDefaults) -> [Setting; 4] {
-    [
-        nonzero_duration_setting(
-            "interval",
-            defaults.interval,
-            "Interval between the load balancer's health checks of each target.",
-            source,
-        ),
-        nonzero_duration_setting(
-            "timeout",
-            defaults.timeout,
-            "Time after which an unanswered health check counts as failed.",
-            source,
-        ),
-        count_setting(
-            "unhealthy_threshold",
-            "failures",
-            0..=100,
-            defaults.unhealthy_threshold,
-            "Consecutive failed health checks before a target is marked unhealthy; 0 disables health checks.",
-            source,
-        ),
-        count_setting(
-            "healthy_threshold",
-            "successes",
-            1..=100,
-            defaults.healthy_threshold,
-            "Consecutive successful health checks before a target is marked healthy.",
-            source,
-        ),
-    ]
-}
-
-const fn propagation_delay_settings(defaults: &PropagationDelays) -> [Setting; 3] {
-    [
-        distribution_setting(
-            "propagation",
-            defaults.propagation,
-            "Delay between a change in a target's health status and its effect on new connections.",
-            defaults.source,
-        ),
-        distribution_setting(
-            "deregistration",
-            defaults.deregistration,
-            "Time from the controller's request to deregister a target until that target gets no new connections.",
-            defaults.source,
-        ),
-        distribution_setting(
-            "registration",
-            defaults.registration,
-            "Time from the controller's request to register a target until that target gets connections, including \
-             health checks.",
-            defaults.source,
-        ),
-    ]
-}
-
-const fn target_removal_settings(defaults: &TargetRemovalDefaults) -> [Setting; 3] {
-    const KEEP_OR_CUT_CONNECTIONS_CHOICE: Kind = Kind::Choice(&["keep", "cut"]);
-    [
-        setting(
-            "on_deregistered",
-            KEEP_OR_CUT_CONNECTIONS_CHOICE,
-            defaults.on_deregistered.0,
-            "Handling of open connections to a deregistered target: `keep` leaves them open until either side closes \
-             them; `cut` closes them after `draining`.",
-            defaults.on_deregistered.1,
-        ),
-        duration_setting(
-            "draining",
-            defaults.draining_timeout,
-            "Connection draining timeout: how long connections to a deregistered target stay open, with \
-             `on_deregistered = \"cut\"`.",
-            defaults.on_deregistered.1,
-        ),
-        setting(
-            "on_down",
-            KEEP_OR_CUT_CONNECTIONS_CHOICE,
-            defaults.on_unhealthy.0,
-            "Whether the load balancer keeps (`keep`) or closes (`cut`) open connections to a target that is marked \
-             unhealthy.",
-            defaults.on_unhealthy.1,
-        ),
-    ]
-}
+const NO_READINESS_GATE: (&str, &str) = ("false", "kubernetes: a pod has no readiness gates by default");
 
 static ELB_CLASSIC_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "elb-classic",
         "An AWS Classic Load Balancer (ELB), as configured by the in-tree cloud provider.",
         &ELB_SETTINGS,
@@ -227,8 +44,9 @@ static ELB_CLASSIC_PRESET_TABLE: TableDefinition = TableDefinition {
 };
 const AWS_IN_TREE_PROVIDER_SOURCE: &str =
     "kubernetes staging/src/k8s.io/legacy-cloud-providers/aws/aws_loadbalancer.go";
-const ELB_CONNECTION_DRAINING_SOURCE: &str = "kubernetes legacy-cloud-providers/aws/aws.go: connection draining is off unless enabled \
-    by an annotation; AWS Classic Load Balancers user guide: without it, in-flight requests are not completed";
+const ELB_CONNECTION_DRAINING_SOURCE: &str = "kubernetes legacy-cloud-providers/aws/aws.go: connection draining is off \
+    unless enabled by an annotation; AWS Classic Load Balancers user guide: without it, in-flight requests are not \
+    completed";
 static ELB_SETTINGS: [Setting; 17] = balancer_settings(&BalancerDefaults {
     source: AWS_IN_TREE_PROVIDER_SOURCE,
     traffic_policy: "\"Cluster\"",
@@ -255,11 +73,11 @@ static ELB_SETTINGS: [Setting; 17] = balancer_settings(&BalancerDefaults {
         draining_timeout: "\"0s\"",
         on_unhealthy: ("\"cut\"", ELB_CONNECTION_DRAINING_SOURCE),
     },
-    readiness_gate: NO_READINESS_GATE_DEFAULT_AND_SOURCE,
+    readiness_gate: NO_READINESS_GATE,
 });
 
 static NLB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "nlb",
         "An AWS Network Load Balancer (NLB) with nodes as targets, as configured by the in-tree cloud provider.",
         &NLB_SETTINGS,
@@ -268,7 +86,7 @@ static NLB_PRESET_TABLE: TableDefinition = TableDefinition {
     optionals: &[],
 };
 static NLB_LOCAL_POLICY_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "nlb-local",
         "An AWS Network Load Balancer (NLB) for a Service with `externalTrafficPolicy: Local`, which has more frequent \
          health checks.",
@@ -280,7 +98,7 @@ static NLB_LOCAL_POLICY_PRESET_TABLE: TableDefinition = TableDefinition {
 const NLB_LOCAL_HEALTH_CHECK_SOURCE: &str =
     "kubernetes/cloud-provider-aws pkg/providers/v1/aws.go, buildNLBHealthCheckConfiguration";
 static NLB_IP_TARGETS_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "nlb-ip",
         "An AWS Network Load Balancer (NLB) with pod IPs as targets, as configured by the AWS Load Balancer \
          Controller.",
@@ -293,8 +111,8 @@ const AWS_LB_CONTROLLER_SERVICE_SOURCE: &str =
     "kubernetes-sigs/aws-load-balancer-controller pkg/service/model_builder.go";
 const NLB_PROPAGATION_DELAY_SOURCE: &str =
     "aws/containers-roadmap issue 470 and kubernetes-sigs/aws-load-balancer-controller issue 1834";
-const NLB_TARGET_REMOVAL_SOURCE: &str = "AWS Network Load Balancers user guide, target group attributes: by default, connections to \
-    a deregistered target stay open and connections to an unhealthy target are terminated";
+const NLB_TARGET_REMOVAL_SOURCE: &str = "AWS Network Load Balancers user guide, target group attributes: by default, \
+    connections to a deregistered target stay open and connections to an unhealthy target are terminated";
 const fn nlb_settings(
     source: &'static str,
     traffic_policy: &'static str,
@@ -320,7 +138,7 @@ const fn nlb_settings(
             draining_timeout: "\"300s\"",
             on_unhealthy: ("\"cut\"", NLB_TARGET_REMOVAL_SOURCE),
         },
-        readiness_gate: NO_READINESS_GATE_DEFAULT_AND_SOURCE,
+        readiness_gate: NO_READINESS_GATE,
     })
 }
 static NLB_SETTINGS: [Setting; 17] = nlb_settings(
@@ -343,7 +161,7 @@ static NLB_IP_SETTINGS: [Setting; 17] = nlb_settings(
 );
 
 static ALB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "alb",
         "An AWS Application Load Balancer (ALB) with nodes as targets, for an Ingress of class `alb`.",
         &ALB_SETTINGS,
@@ -352,7 +170,7 @@ static ALB_PRESET_TABLE: TableDefinition = TableDefinition {
     optionals: &[],
 };
 static ALB_IP_TARGETS_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "alb-ip",
         "An AWS Application Load Balancer (ALB) with pod IPs as targets, for an Ingress of class `alb` with target \
          type `ip`.",
@@ -363,9 +181,9 @@ static ALB_IP_TARGETS_PRESET_TABLE: TableDefinition = TableDefinition {
 };
 const AWS_LB_CONTROLLER_INGRESS_SOURCE: &str =
     "kubernetes-sigs/aws-load-balancer-controller pkg/ingress/model_builder.go";
-const ALB_PROPAGATION_DELAY_SOURCE: &str = "kubernetes-sigs/aws-load-balancer-controller issue 2366: a target that was deregistered after \
-    2 s received requests for another 17 s; AWS Application Load Balancers user guide: a new target is healthy after \
-    one check";
+const ALB_PROPAGATION_DELAY_SOURCE: &str = "kubernetes-sigs/aws-load-balancer-controller issue 2366: a target that was \
+    deregistered after 2 s received requests for another 17 s; AWS Application Load Balancers user guide: a new target \
+    is healthy after one check";
 const ALB_TARGET_REMOVAL_SOURCE: &str =
     "AWS Application Load Balancers user guide, deregistration delay: in-flight requests have 300 s to complete";
 const fn alb_settings(targets_pods: &'static str) -> [Setting; 17] {
@@ -387,8 +205,8 @@ const fn alb_settings(targets_pods: &'static str) -> [Setting; 17] {
         targets_pods,
         balances_per_request: "true",
         retry: RetryDefaults {
-            max_retries_source: "AWS Application Load Balancers user guide, troubleshooting: returns 502 if a target closes \
-                or refuses the connection, and 504 if it does not respond",
+            max_retries_source: "AWS Application Load Balancers user guide, troubleshooting: returns 502 if a target \
+                closes or refuses the connection, and 504 if it does not respond",
             ..NLB_RETRY_DEFAULTS
         },
         fail_open: ("true", "AWS Application Load Balancers user guide, health checks: an ALB fails open"),
@@ -408,7 +226,7 @@ static ALB_SETTINGS: [Setting; 17] = alb_settings("false");
 static ALB_IP_SETTINGS: [Setting; 17] = alb_settings("true");
 
 static GOOGLE_L4_LB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "google",
         "A Google Cloud passthrough Network Load Balancer, as configured by GKE.",
         &GOOGLE_L4_LB_SETTINGS,
@@ -417,7 +235,7 @@ static GOOGLE_L4_LB_PRESET_TABLE: TableDefinition = TableDefinition {
     optionals: &[],
 };
 static GOOGLE_L4_LB_LOCAL_POLICY_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "google-local",
         "A Google Cloud passthrough Network Load Balancer for a Service with `externalTrafficPolicy: Local`, which \
          has more frequent health checks.",
@@ -426,8 +244,8 @@ static GOOGLE_L4_LB_LOCAL_POLICY_PRESET_TABLE: TableDefinition = TableDefinition
     ),
     optionals: &[],
 };
-const GOOGLE_L4_HEALTH_CHECK_SOURCE: &str = "kubernetes/ingress-gce pkg/l4/healthchecks: unhealthy after three failed checks 8 s apart \
-    (two checks 3 s apart with externalTrafficPolicy Local); healthy after one success";
+const GOOGLE_L4_HEALTH_CHECK_SOURCE: &str = "kubernetes/ingress-gce pkg/l4/healthchecks: unhealthy after three failed \
+    checks 8 s apart (two checks 3 s apart with externalTrafficPolicy Local); healthy after one success";
 const GOOGLE_CONNECTION_DRAINING_SOURCE: &str =
     "kubernetes/ingress-gce pkg/l4/backends/backends.go: connection draining for 30 s";
 const fn google_l4_balancer_settings(
@@ -467,14 +285,14 @@ const fn google_l4_balancer_settings(
                 "Google Cloud documentation, connection tracking: TCP connections persist on unhealthy backends",
             ),
         },
-        readiness_gate: NO_READINESS_GATE_DEFAULT_AND_SOURCE,
+        readiness_gate: NO_READINESS_GATE,
     })
 }
 static GOOGLE_L4_LB_SETTINGS: [Setting; 17] = google_l4_balancer_settings("\"Cluster\"", "\"8s\"", "3");
 static GOOGLE_L4_LB_LOCAL_POLICY_SETTINGS: [Setting; 17] = google_l4_balancer_settings("\"Local\"", "\"3s\"", "2");
 
 static GOOGLE_HTTP_LB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "google-http",
         "The Google Cloud Application Load Balancer that GKE creates for an Ingress, with pod IPs as targets.",
         &GOOGLE_HTTP_LB_SETTINGS,
@@ -482,8 +300,8 @@ static GOOGLE_HTTP_LB_PRESET_TABLE: TableDefinition = TableDefinition {
     ),
     optionals: &[],
 };
-const GOOGLE_INGRESS_HEALTH_CHECK_SOURCE: &str = "kubernetes/ingress-gce pkg/translator/healthchecks.go: unhealthy after two failed \
-    checks 15 s apart; healthy after one success";
+const GOOGLE_INGRESS_HEALTH_CHECK_SOURCE: &str = "kubernetes/ingress-gce pkg/translator/healthchecks.go: unhealthy \
+    after two failed checks 15 s apart; healthy after one success";
 const GOOGLE_502_SOURCE: &str =
     "kubernetes/ingress-gce issue 769: requests to a pod that has just terminated get a 502";
 const GOOGLE_INGRESS_NO_DRAINING_SOURCE: &str =
@@ -525,7 +343,7 @@ static GOOGLE_HTTP_LB_SETTINGS: [Setting; 17] = balancer_settings(&BalancerDefau
 });
 
 static AZURE_LB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "azure",
         "An Azure Standard Load Balancer, as configured by AKS.",
         &AZURE_LB_SETTINGS,
@@ -555,8 +373,8 @@ static AZURE_LB_SETTINGS: [Setting; 17] = balancer_settings(&BalancerDefaults {
     targets_pods: "false",
     balances_per_request: "false",
     retry: RetryDefaults {
-        max_retries_source: "Azure Load Balancer documentation: a layer 4 load balancer that forwards packets, so it cannot \
-            retry",
+        max_retries_source: "Azure Load Balancer documentation: a layer 4 load balancer that forwards packets, so it \
+            cannot retry",
         ..NLB_RETRY_DEFAULTS
     },
     fail_open: (
@@ -568,12 +386,12 @@ static AZURE_LB_SETTINGS: [Setting; 17] = balancer_settings(&BalancerDefaults {
         draining_timeout: "\"0s\"",
         on_unhealthy: ("\"keep\"", AZURE_ESTABLISHED_FLOWS_SOURCE),
     },
-    readiness_gate: NO_READINESS_GATE_DEFAULT_AND_SOURCE,
+    readiness_gate: NO_READINESS_GATE,
 });
 
 /// The preset for a load balancer of unknown type, which neither causes failures nor hides those of the pods.
 pub(super) static GENERIC_LB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "generic",
         "A stand-in for a load balancer of an unknown kind. It sends requests straight to the Service's ready \
          endpoints, and neither causes failures nor hides those of the pods.",
@@ -607,5 +425,5 @@ static GENERIC_LB_SETTINGS: [Setting; 17] = balancer_settings(&BalancerDefaults 
         draining_timeout: "\"0s\"",
         on_unhealthy: ("\"keep\"", GENERIC_LOAD_BALANCER_SOURCE),
     },
-    readiness_gate: NO_READINESS_GATE_DEFAULT_AND_SOURCE,
+    readiness_gate: NO_READINESS_GATE,
 });

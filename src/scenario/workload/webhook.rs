@@ -2,7 +2,7 @@
 
 use super::app::ParsedApp;
 use crate::base::{Id, IdVec, Span};
-use crate::config::constructors::{setting, settings_table_entry};
+use crate::config::constructors::{setting, table_entry};
 use crate::config::printed::printed_value;
 use crate::config::{Item, Kind, Problem, Reader, Setting, code};
 use crate::scenario::context::{ReadContext, toml_string_literal};
@@ -12,7 +12,7 @@ use crate::world::spec::{EvictionHook, WebhookRule, WebhookSpec};
 
 /// The settings of `[[webhook]]`, except `name`, `app`, `rules`, `exempt` and `evictions`.
 pub(crate) static WEBHOOK_TABLE: TableDefinition = TableDefinition {
-    entry: &settings_table_entry(
+    entry: &table_entry(
         "webhook",
         "An admission webhook that is served by the pods of a workload.",
         &WEBHOOK_SETTINGS,

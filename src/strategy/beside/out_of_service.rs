@@ -10,7 +10,8 @@ use crate::world::messages::command::{Answer, Command};
 use crate::world::messages::reported::{Reported, Sight};
 use crate::world::store::{NodeObject, NodeReady};
 
-/// The background controller that applies the out-of-service taint to dead nodes, described in [`OUT_OF_SERVICE_TAINT_CATALOG_ENTRY`].
+/// The background controller that applies the out-of-service taint to dead nodes, described in
+/// [`OUT_OF_SERVICE_TAINT_CATALOG_ENTRY`].
 pub(super) static OUT_OF_SERVICE: BesideEntry = BesideEntry {
     entry: &OUT_OF_SERVICE_TAINT_CATALOG_ENTRY,
     build: |values| Box::new(OutOfServiceTainter::new(values)),

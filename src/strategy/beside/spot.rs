@@ -23,11 +23,11 @@ pub(super) static GCE_SPOT: BesideEntry =
 pub(super) static AZURE_SPOT: BesideEntry =
     BesideEntry { entry: &AZURE_SPOT_CATALOG_ENTRY, build: |values| Box::new(SpotInterruptions::new(values)) };
 
-const SPOT_INTERRUPTION_DESCRIPTION: &str = "Spot interruptions hit one random worker node at a time from the node pools being upgraded. \
-                       The first interruption notice comes at the time set in `first`, and later ones at the interval \
-                       set in `every`. If `handled` is true, a termination handler cordons and drains the node, \
-                       respecting PodDisruptionBudgets. When the notice period ends, the instance is terminated even \
-                       if pods remain, and its node group launches a replacement.";
+const SPOT_INTERRUPTION_DESCRIPTION: &str = "Spot interruptions hit one random worker node at a time from the node \
+                       pools being upgraded. The first interruption notice comes at the time set in `first`, and later \
+                       ones at the interval set in `every`. If `handled` is true, a termination handler cordons and \
+                       drains the node, respecting PodDisruptionBudgets. When the notice period ends, the instance is \
+                       terminated even if pods remain, and its node group launches a replacement.";
 
 static EC2_SPOT_CATALOG_ENTRY: Entry = Entry {
     name: "ec2-spot",
@@ -69,8 +69,8 @@ const fn interruption_settings(
 ) -> [Setting; 4] {
     const DURATION_SETTING_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
     const INTERVAL_SETTING_KIND: Kind = Kind::Duration { min: Span::mins(1), max: Span::mins(24 * 60) };
-    const INTERRUPTION_TIMING_SOURCE: &str = "rollproof's choice: spot interruptions are timed to occur during an upgrade, because \
-                        real ones are unpredictable";
+    const INTERRUPTION_TIMING_SOURCE: &str = "rollproof's choice: spot interruptions are timed to occur during an \
+                        upgrade, because real ones are unpredictable";
     [
         setting(
             "first",

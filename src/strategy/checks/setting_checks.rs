@@ -107,7 +107,8 @@ fn check_eks_max_unavailable(values: &Values, pool_size: u32) -> Option<SettingP
         }
         IntOrPercent::Percent(_) if count > EKS_MAX_UNAVAILABLE => {
             let message = format!(
-                "`{MAX_UNAVAILABLE_SETTING_KEY}` is simulated as {count} nodes, but EKS updates at most {EKS_MAX_UNAVAILABLE}"
+                "`{MAX_UNAVAILABLE_SETTING_KEY}` is simulated as {count} nodes, but EKS updates at most \
+                 {EKS_MAX_UNAVAILABLE}"
             );
             Some(SettingProblem::warning(MAX_UNAVAILABLE_SETTING_KEY, message, "set it to 100 for this node pool"))
         }

@@ -251,7 +251,10 @@ impl Drain {
         else {
             return false;
         };
-        let asks = |task: &&mut EvictionTask| matches!(task.state, EvictionState::RequestInFlight { command_id: own, .. } if own == order);
+        let asks = |task: &&mut EvictionTask| {
+            // Matches the task whose eviction request this response answers.
+            matches!(task.state, EvictionState::RequestInFlight { command_id: own, .. } if own == order)
+        };
         let Some(task) = tasks.iter_mut().find(asks) else { return false };
         let poll = task.retry_schedule(&self.settings);
         let is_awaited =

@@ -567,12 +567,8 @@ impl NodeUpgrade {
             turn.remark(text);
             self.finish(Ok(()), turn);
         } else {
-            self.handle_step_failure(
-                NodeUpgradeFailure { error_class: Class::Provision, message: text },
-                true,
-                ctx,
-                turn,
-            );
+            let failure = NodeUpgradeFailure { error_class: Class::Provision, message: text };
+            self.handle_step_failure(failure, true, ctx, turn);
         }
     }
 

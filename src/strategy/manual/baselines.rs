@@ -7,7 +7,7 @@ use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, Target};
 use crate::strategy::machinery::parts::{SCRIPT_LOOKS, drain_within, node_ready, replaced, replaced_masters};
 use crate::strategy::machinery::*;
-use crate::strategy::shell::{DELETE_EMPTYDIR_DATA, DRAIN_FORCE_FLAG_SETTING, typed_drain};
+use crate::strategy::shell::{DELETE_EMPTYDIR_DATA, DRAIN_FORCE_SETTING, typed_drain};
 use crate::strategy::start::START;
 use crate::world::messages::disturbance::MasterProcess;
 
@@ -126,7 +126,7 @@ static DRAIN_BY_DELETION_CATALOG_ENTRY: Entry = Entry {
 
 static DRAIN_BY_DELETION_SETTINGS: [Setting; 4] = [
     START,
-    DRAIN_FORCE_FLAG_SETTING,
+    DRAIN_FORCE_SETTING,
     DELETE_EMPTYDIR_DATA,
     setting(
         "post_drain_delay",

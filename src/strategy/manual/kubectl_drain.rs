@@ -10,8 +10,8 @@ use crate::strategy::actor::{Actor, NotYet, Orders, Wait};
 use crate::strategy::drain::{Drain, DrainSettings, Drained, GONE_POLL};
 use crate::strategy::entry::{StrategyEntry, Target};
 use crate::strategy::shell::{
-    COMMAND_STARTUP_TIME_SETTING, CommandStartupDelay, DELETE_EMPTYDIR_DATA, DRAIN_FORCE_FLAG_SETTING,
-    DRAIN_METHOD_SETTING, EVICTION_RETRY_OVERHEAD_SETTING, delay_if_drain_is_scripted, typed_drain,
+    COMMAND_STARTUP_TIME_SETTING, CommandStartupDelay, DELETE_EMPTYDIR_DATA, DRAIN_FORCE_SETTING, DRAIN_METHOD_SETTING,
+    EVICTION_RETRY_OVERHEAD_SETTING, delay_if_drain_is_scripted, typed_drain,
 };
 use crate::strategy::start::{START, waits_for};
 use crate::strategy::turn::{OrderNumbers, Turn};
@@ -71,7 +71,7 @@ static KUBECTL_DRAIN_CATALOG_ENTRY: Entry = Entry {
             unit: "",
             source: "kubectl pkg/cmd/drain/drain.go, --ignore-daemonsets",
         },
-        DRAIN_FORCE_FLAG_SETTING,
+        DRAIN_FORCE_SETTING,
         DELETE_EMPTYDIR_DATA,
     ],
     sources: &["kubectl pkg/cmd/drain/drain.go", "kubectl pkg/drain/drain.go"],

@@ -152,5 +152,5 @@ static CUSTOM_PLAN_SETTINGS: [Setting; 5] = [
     ),
 ];
 
-const PLACEHOLDER_WINDOW_DEFAULTS_SOURCE: &str = "rollproof's choice: this maintenance window default is only a placeholder, so set the value \
-                    that your cluster uses";
+const PLACEHOLDER_WINDOW_DEFAULTS_SOURCE: &str = "rollproof's choice: this maintenance window default is only a \
+                    placeholder, so set the value that your cluster uses";

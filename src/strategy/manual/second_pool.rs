@@ -7,7 +7,7 @@ use crate::strategy::machinery::parts::{
     SCRIPT_LOOKS, blue_green, kubectl_drain_step, node_ready, replaced_masters, surge_first,
 };
 use crate::strategy::machinery::*;
-use crate::strategy::shell::{DELETE_EMPTYDIR_DATA, DRAIN_FORCE_FLAG_SETTING};
+use crate::strategy::shell::{DELETE_EMPTYDIR_DATA, DRAIN_FORCE_SETTING};
 use crate::strategy::start::START;
 
 /// The `blue-green-manual` strategy: moves pods to a complete second node pool.
@@ -67,7 +67,7 @@ static MANUAL_BLUE_GREEN_SETTINGS: [Setting; 8] = [
         "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
         KUBECTL_DRAIN_SOURCE,
     ),
-    DRAIN_FORCE_FLAG_SETTING,
+    DRAIN_FORCE_SETTING,
     DELETE_EMPTYDIR_DATA,
     setting(
         "soak",
@@ -139,7 +139,7 @@ static CANARY_POOL_SETTINGS: [Setting; 8] = [
         "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
         MANUAL_STEP_DEFAULTS_SOURCE,
     ),
-    DRAIN_FORCE_FLAG_SETTING,
+    DRAIN_FORCE_SETTING,
     DELETE_EMPTYDIR_DATA,
 ];
 

@@ -172,8 +172,8 @@ pub fn refused(values: &Values, masters: u32) -> Option<String> {
     let scales_in = values.count("control_plane_max_surge") == 0;
     (scales_in && masters < MIN_CONTROL_PLANE_NODES_WITHOUT_SURGE).then(|| {
         format!(
-            "control_plane_max_surge = 0 requires at least {MIN_CONTROL_PLANE_NODES_WITHOUT_SURGE} control-plane nodes, but the \
-             cluster has {masters}: Cluster API would remove a node before adding its replacement"
+            "control_plane_max_surge = 0 requires at least {MIN_CONTROL_PLANE_NODES_WITHOUT_SURGE} control-plane \
+             nodes, but the cluster has {masters}: Cluster API would remove a node before adding its replacement"
         )
     })
 }

@@ -5,7 +5,7 @@ use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::entry::{StrategyEntry, Target};
 use crate::strategy::machinery::parts::{SCRIPT_LOOKS, kubectl_drain_step, node_ready};
 use crate::strategy::machinery::*;
-use crate::strategy::shell::{DELETE_EMPTYDIR_DATA, DRAIN_FORCE_FLAG_SETTING};
+use crate::strategy::shell::{DELETE_EMPTYDIR_DATA, DRAIN_FORCE_SETTING};
 use crate::strategy::start::START;
 use crate::world::messages::disturbance::MasterProcess;
 use crate::world::messages::fact::StepPhase;
@@ -97,7 +97,7 @@ static KUBEADM_SETTINGS: [Setting; 11] = [
         "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
         "kubectl pkg/cmd/drain/drain.go",
     ),
-    DRAIN_FORCE_FLAG_SETTING,
+    DRAIN_FORCE_SETTING,
     DELETE_EMPTYDIR_DATA,
     PACKAGE_INSTALL_TIME_SETTING,
     setting(

@@ -4,7 +4,7 @@ use crate::config::{Entry, Setting, Values};
 use crate::strategy::entry::{StrategyEntry, Target};
 use crate::strategy::machinery::parts::{SCRIPT_LOOKS, kubectl_drain_step, node_ready, swap_as_one};
 use crate::strategy::machinery::*;
-use crate::strategy::shell::{DELETE_EMPTYDIR_DATA, DRAIN_FORCE_FLAG_SETTING};
+use crate::strategy::shell::{DELETE_EMPTYDIR_DATA, DRAIN_FORCE_SETTING};
 use crate::strategy::start::START;
 use crate::world::messages::fact::StepPhase;
 
@@ -39,7 +39,7 @@ static MICROK8S_SETTINGS: [Setting; 5] = [
         "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
         "kubectl pkg/cmd/drain/drain.go",
     ),
-    DRAIN_FORCE_FLAG_SETTING,
+    DRAIN_FORCE_SETTING,
     DELETE_EMPTYDIR_DATA,
     setting(
         "refresh",

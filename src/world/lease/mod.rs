@@ -5,9 +5,12 @@
 //! renew deadline exits. In steady state, renewals and polls are not scheduled as events. When renewals stop, the poll
 //! at which each standby could take over is computed from its timer phase.
 
+mod candidate;
 mod polls;
 #[cfg(test)]
 mod tests;
+
+use candidate::{LeaseCandidate, LeaseObservation, RenewalSchedule};
 
 use crate::base::{Id, IdVec, Name, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
@@ -20,7 +23,6 @@ use crate::world::messages::event::Event;
 use crate::world::messages::fact::Fact;
 use crate::world::purpose::Purpose;
 use crate::world::store::{Change, Component, LeaseObject, Revision};
-use polls::{PollCursor, PollSchedule};
 
 /// Initial CrashLoopBackOff delay, which doubles with each further exit. Source: kubelet `pkg/kubelet/kubelet.go`
 /// `backOffPeriod`; the first restart is immediate (`doBackOff`).
@@ -30,9 +32,6 @@ const CRASH_BACKOFF_MAX: Span = Span::secs(300);
 /// Time without an exit after which the CrashLoopBackOff delay resets: twice the maximum delay. Source: client-go
 /// `util/flowcontrol`.
 const CRASH_BACKOFF_RESET_AFTER: Span = Span::secs(600);
-
-/// The speed of a clock without drift, as a percentage of real time.
-const NORMAL_CLOCK_SPEED_PERCENT: u32 = 100;
 
 /// An internal event of a Lease-based leader election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,58 +68,6 @@ pub(crate) enum LeadershipChange {
     StoppedLeading(MasterId),
 }
 
-/// A leader's Lease renewal schedule: renewals occur at `phase + k * retry`, except strictly between `before` and
-/// `from`.
-#[derive(Clone, Copy, Debug)]
-struct RenewalSchedule {
-    renewal_origin: Time,
-    resumed_at: Time,
-    last_before_outage: Time,
-    /// The time of the last successful renewal, if renewals are currently failing.
-    stopped_at: Option<Time>,
-}
-
-impl RenewalSchedule {
-    fn last_renewal(&self, now: Time, retry_period: Span) -> Time {
-        let tick = now.last_tick(self.renewal_origin, retry_period).filter(|tick| *tick >= self.resumed_at);
-        self.stopped_at.unwrap_or(tick.unwrap_or(self.last_before_outage))
-    }
-}
-
-/// A standby's latest observation of the Lease: its revision (`record`), its renew time (`renewal`), and when the
-/// standby first saw that state (`at`).
-#[derive(Clone, Copy, Debug)]
-struct LeaseObservation {
-    revision: Revision,
-    renew_time: Time,
-    observed_at: Time,
-}
-
-/// The process on one control-plane node that takes part in the leader election.
-#[derive(Clone, Copy, Debug)]
-struct LeaseCandidate {
-    name: Name,
-    running: bool,
-    incarnation: u32,
-    version: Version,
-    /// Whether the process's API writes can currently succeed.
-    has_api_access: bool,
-    api_access_since: Time,
-    started: Option<Time>,
-    timer_generation: u32,
-    last_observation: Option<LeaseObservation>,
-    renewal_schedule: Option<RenewalSchedule>,
-    acquiring: bool,
-    /// Number of consecutive exits caused by a missed renew deadline. Determines the restart back-off.
-    consecutive_exits: u32,
-    last_exit: Time,
-    /// The speed of the process's clock, as a percentage of real time.
-    clock_speed_percent: u32,
-    /// The most recently computed time at which this process polls the Lease, cached to speed up the search for later
-    /// polls.
-    cached_poll: Option<PollCursor>,
-}
-
 /// The election's view of the Lease: the revision at which it was acquired (`since`), the leader that is renewing it,
 /// and the last renew time (`renewed`) if none is.
 #[derive(Clone, Copy, Debug)]
@@ -130,41 +77,6 @@ struct LeaseRecord {
     last_renew_time: Time,
     /// Whether the leader has sent a request to release the Lease.
     releasing: bool,
-}
-
-impl LeaseCandidate {
-    /// Converts a duration on this process's possibly drifting clock into real time.
-    fn local_to_real_duration(&self, span: Span) -> Span {
-        if self.clock_speed_percent == NORMAL_CLOCK_SPEED_PERCENT {
-            span
-        } else {
-            span * u64::from(NORMAL_CLOCK_SPEED_PERCENT) / u64::from(self.clock_speed_percent)
-        }
-    }
-    /// Creates the candidate for control-plane node `slot`, with its process not running.
-    fn stopped(component: Component, slot: usize) -> LeaseCandidate {
-        let process = Name::new(match component {
-            Component::ControllerManager => "kube-controller-manager",
-            Component::Scheduler => "kube-scheduler",
-        });
-        LeaseCandidate {
-            name: Name::new("master").part(slot as u64).with(process),
-            cached_poll: None,
-            running: false,
-            incarnation: 0,
-            version: Version::default(),
-            has_api_access: true,
-            api_access_since: Time::ZERO,
-            started: None,
-            timer_generation: 0,
-            last_observation: None,
-            renewal_schedule: None,
-            acquiring: false,
-            consecutive_exits: 0,
-            last_exit: Time::ZERO,
-            clock_speed_percent: NORMAL_CLOCK_SPEED_PERCENT,
-        }
-    }
 }
 
 /// The leader election of one control-plane component, with a candidate on each control-plane node.
@@ -573,17 +485,6 @@ impl Election {
                 self.candidates[replica].last_observation = Some(seen);
             }
         }
-    }
-}
-
-impl LeaseCandidate {
-    /// Returns this candidate's first poll of the Lease at or after `from`.
-    fn next_poll(&self, from: Time, ctx: &Ctx<'_>) -> PollCursor {
-        PollSchedule { jitter_key: self.name.part(u64::from(self.incarnation)), first_poll: self.started }.next_poll(
-            from,
-            self.cached_poll,
-            ctx,
-        )
     }
 }
 

@@ -148,8 +148,8 @@ impl Pods {
         self.identities.push(PodIdentity { set, ordinal, slot_or_node: SlotIndexOrNode(place) })
     }
 
-    /// Changes a pod at revision `revision`. Its old state stays readable at earlier revisions. The workload, ReplicaSet,
-    /// ordinal and creation time are immutable, and a deletion request cannot be withdrawn.
+    /// Changes a pod at revision `revision`. Its old state stays readable at earlier revisions. The workload,
+    /// ReplicaSet, ordinal and creation time are immutable, and a deletion request cannot be withdrawn.
     pub(super) fn update_pod(&mut self, pod: PodId, revision: Revision, change: impl FnOnce(&mut PodObject)) {
         let Some(place) = self.save_undo_entry(pod, revision) else { return };
         let mut object = self.build_pod_object(pod, &self.slots[place], self.deletion_request(place));
@@ -188,8 +188,8 @@ impl Pods {
         }
     }
 
-    /// Saves a pod's state in the undo log before a change at revision `revision`. Returns the index of the stored state to
-    /// modify, or `None` if that state was freed.
+    /// Saves a pod's state in the undo log before a change at revision `revision`. Returns the index of the stored
+    /// state to modify, or `None` if that state was freed.
     fn save_undo_entry(&mut self, pod: PodId, revision: Revision) -> Option<u32> {
         let place = self.slot_index(pod)?;
         if self.slots[place].written_revision < revision_as_u32(revision) {

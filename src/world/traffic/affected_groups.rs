@@ -33,7 +33,8 @@ impl ClientGroup {
             && !self.outcome_totals_changed
     }
     /// Whether the clients are outside the cluster and their cached chances of losing a request are up to date. Load
-    /// balancer targets that route alike form one class, and a kube-proxy sync then matters only if it changes the class.
+    /// balancer targets that route alike form one class, and a kube-proxy sync then matters only if it changes the
+    /// class.
     pub(super) fn depends_only_on_lb_forwarding(&self, ctx: &Ctx<'_>) -> bool {
         let spec = &ctx.spec.groups[self.id];
         let is_plain = self.proxy_tier.is_none()

@@ -1,8 +1,8 @@
 //! Cluster DNS: outages that in-cluster clients suffer from, and queries that stale UDP conntrack entries misroute.
 //!
-//! Clients of other workloads are affected only while no DNS pod answers, because a resolver sends a failed query again.
-//! Shorter and partial failures are measured by the DNS workload's own client groups. A DNS pod that moves therefore
-//! costs nothing per calling workload.
+//! Clients of other workloads are affected only while no DNS pod answers, because a resolver sends a failed query
+//! again. Shorter and partial failures are measured by the DNS workload's own client groups. A DNS pod that moves
+//! therefore costs nothing per calling workload.
 
 use super::Traffic;
 use super::backends::{Backends, ConnectResponse};

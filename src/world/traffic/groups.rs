@@ -238,11 +238,8 @@ impl ClientGroup {
             Some(node) => self.sync_client_on(node, backends, views, ledger, ctx),
             None => self.sync_clients(backends, views, ledger, ctx),
         }
-        let changed_node = if self.initial_connections_opened && self.update_busy_distribution(backends, ctx) {
-            None
-        } else {
-            changed_node
-        };
+        let affects_all_clients = self.initial_connections_opened && self.update_busy_distribution(backends, ctx);
+        let changed_node = if affects_all_clients { None } else { changed_node };
         let (places, app) = (self.affected_client_range(changed_node), self.app);
         for place in places.clone() {
             let client = &mut self.clients[place];
@@ -532,8 +529,8 @@ impl ClientGroup {
         self.outage_start = if all_fail { self.outage_start.or(Some(now)) } else { None };
     }
 
-    /// Sets a timer for the next DNS lookup of a client, or for when requests next start or stop hitting stale conntrack
-    /// entries.
+    /// Sets a timer for the next DNS lookup of a client, or for when requests next start or stop hitting stale
+    /// conntrack entries.
     fn schedule_dns_or_conntrack_timer(&mut self, ctx: &mut Ctx<'_>) {
         let next = match self.addressing {
             Some(_) => self.finish_dns_client_refresh(ctx.now),

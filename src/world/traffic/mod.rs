@@ -2,8 +2,8 @@
 //!
 //! Each client group's requests are *settled* (counted and assigned an outcome) once per interval between changes that
 //! affect the group. There is no event per request, so the cost does not depend on the request rate. Pod state
-//! (`Backends`), the nodes' kube-proxy rules (`RoutingTables`) and the clients' connections (`ConnectionPool`) change only
-//! between intervals.
+//! (`Backends`), the nodes' kube-proxy rules (`RoutingTables`) and the clients' connections (`ConnectionPool`) change
+//! only between intervals.
 //!
 //! Given the cluster's history, results are exact for groups that use
 //! [`Connections::New`](crate::world::spec::Connections::New) with Poisson arrivals, including interrupted requests.

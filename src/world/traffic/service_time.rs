@@ -267,8 +267,8 @@ fn expected_secs_beyond(dist: Dist, threshold_secs: f64) -> f64 {
     }
 }
 
-/// Integrates `survival` from `threshold_secs` to the longest service time with Simpson's rule. The grid is quadratic, because the
-/// distribution is steepest at the start.
+/// Integrates `survival` from `threshold_secs` to the longest service time with Simpson's rule. The grid is quadratic,
+/// because the distribution is steepest at the start.
 fn integrate_tail_by_simpson(dist: Dist, threshold_secs: f64) -> f64 {
     const SIMPSON_STEPS: u32 = 400;
     let length = longest_modeled_duration(dist).as_secs_f64() - threshold_secs;

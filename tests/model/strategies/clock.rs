@@ -15,7 +15,8 @@ fn same_seed_gives_the_same_trace_with_every_strategy() {
     }
 }
 
-/// When the last control-plane health check of `own-plan` passes, in seconds, with the polling interval `interval_setting`.
+/// When the last control-plane health check of `own-plan` passes, in seconds, with the polling interval
+/// `interval_setting`.
 fn last_health_check_end_secs(interval_setting: &str, start: &str) -> f64 {
     let text =
         std::fs::read_to_string(path("own-plan")).expect("it is shipped").replace("every = \"15s\"", interval_setting);

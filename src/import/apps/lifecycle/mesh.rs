@@ -155,7 +155,8 @@ fn istio_drain_seconds(app: &App<'_>) -> Option<u64> {
 pub(crate) struct MeshProxyAnnotationNames {
     /// The annotation that makes the proxy a native sidecar.
     pub(crate) native_sidecar: &'static str,
-    /// The annotation that delays the proxy's shutdown, in seconds. `None` for Istio, which uses [`ISTIO_PROXY_CONFIG_ANNOTATION`].
+    /// The annotation that delays the proxy's shutdown, in seconds. `None` for Istio, which uses
+    /// [`ISTIO_PROXY_CONFIG_ANNOTATION`].
     pub(crate) exit_delay: Option<&'static str>,
 }
 

@@ -18,7 +18,8 @@ const WEBHOOK_PORTS: [&str; 3] = ["443", "8443", "9443"];
 /// Words in the names of ports that only monitoring systems connect to.
 const MONITORING_PORT_NAME_KEYWORDS: [&str; 7] =
     ["prometheus", "monitoring", "health", "healthz", "healthcheck", "profiling", "pprof"];
-/// Endings that mark a port as an application's own despite one of [`MONITORING_PORT_NAME_KEYWORDS`], as in `health-api`.
+/// Endings that mark a port as an application's own despite one of [`MONITORING_PORT_NAME_KEYWORDS`], as in
+/// `health-api`.
 const APPLICATION_PORT_NAME_SUFFIXES: [&str; 3] = ["-api", "-ui", "-web"];
 /// Endings of the names of Services that only monitoring systems connect to.
 const MONITORING_SERVICE_NAME_SUFFIXES: [&str; 3] = ["-metrics", "-metrics-service", "-exporter"];

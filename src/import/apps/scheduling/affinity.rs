@@ -1,7 +1,7 @@
 //! Rules between pods: required pod affinity and anti-affinity, topology spread constraints and shared host ports.
 //!
-//! Label selectors are resolved to the workloads that they match. A rule that the `spread` shorthand expresses exactly is
-//! written that way. Preferred rules are approximated by the scheduler's default spreading.
+//! Label selectors are resolved to the workloads that they match. A rule that the `spread` shorthand expresses exactly
+//! is written that way. Preferred rules are approximated by the scheduler's default spreading.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,7 +1,8 @@
 //! Node labels and taints, scheduling constraints, ResourceQuotas and the initial state of the cluster.
 //!
-//! [`nodes`] and [`pods`] read these keys from the tables that hold them. Once the whole scenario is read, [`compile()`]
-//! resolves names and selectors into the [`ClusterLayout`](crate::world::spec::ClusterLayout) that the simulation uses.
+//! [`nodes`] and [`pods`] read these keys from the tables that hold them. Once the whole scenario is read,
+//! [`compile()`] resolves names and selectors into the [`ClusterLayout`](crate::world::spec::ClusterLayout) that the
+//! simulation uses.
 
 mod compile;
 mod nodes;

@@ -21,7 +21,11 @@ fn labels_schema(description: &str) -> Json {
 
 /// The JSON Schema of `labels`, `taints` and `nodes` in a node pool or the control plane.
 pub(in crate::scenario) fn node_group_schema_properties() -> Vec<(&'static str, Json)> {
-    let quantity = |most: u64, description: &str| json!({ "type": ["number", "string"], "minimum": 0, "maximum": most, "description": description });
+    let quantity = |most: u64, description: &str| {
+        json!({
+            "type": ["number", "string"], "minimum": 0, "maximum": most, "description": description
+        })
+    };
     let node = json!({
         "name": { "type": "string", "description": "The node's name, and its kubernetes.io/hostname label." },
         "zone": { "type": "string", "description": "The node's topology.kubernetes.io/zone label." },
@@ -61,7 +65,10 @@ pub(in crate::scenario) fn workload_schema_properties() -> Vec<(&'static str, Js
     let term = closed_object_schema(json!({ "apps": apps, "topology": topology }), &["apps", "topology"]);
     let count =
         |description: &str| json!({ "type": "integer", "minimum": 1, "default": 1, "description": description });
-    let policy = |default: &str, description: &str| json!({ "enum": NODE_INCLUSION_POLICIES.map(|(name, _)| name), "default": default, "description": description });
+    let policy = |default: &str, description: &str| {
+        let names = NODE_INCLUSION_POLICIES.map(|(name, _)| name);
+        json!({ "enum": names, "default": default, "description": description })
+    };
     let spread = json!({
         "apps": apps,
         "topology": topology,
@@ -83,12 +90,12 @@ pub(in crate::scenario) fn workload_schema_properties() -> Vec<(&'static str, Js
     let pod = json!({ "type": ["string", "object"], "properties": pod, "additionalProperties": false });
     let selector = "Label selectors in kubectl syntax, such as \"disk=ssd,arch in (amd64,arm64)\". A node must match \
                     one of them (nodeSelector and required node affinity).";
-    let tolerations = "Taints that the pods tolerate, each written as key=value:Effect. Omit the value or the effect to \
-                       match any; \"*\" tolerates every taint.";
+    let tolerations = "Taints that the pods tolerate, each written as key=value:Effect. Omit the value or the effect \
+                       to match any; \"*\" tolerates every taint.";
     let ports = "Host ports of the pods, such as \"80/TCP\". Two pods with the same entry cannot share a node.";
     let preempts = "Whether a Pending pod may preempt pods of lower priority. False is preemptionPolicy: Never.";
-    let pods = "The pods that exist before the upgrade, by ordinal for a StatefulSet. A node name stands for a Ready pod \
-                on that node. The scheduler places any remaining replicas.";
+    let pods = "The pods that exist before the upgrade, by ordinal for a StatefulSet. A node name stands for a Ready \
+                pod on that node. The scheduler places any remaining replicas.";
     let do_not_disrupt = "Keeps Karpenter from evicting the pods (karpenter.sh/do-not-disrupt): true, or a duration \
                           that counts from each pod's creation.";
     let safe_to_evict = "The annotation cluster-autoscaler.kubernetes.io/safe-to-evict. If false, the cluster \
@@ -147,7 +154,10 @@ pub(in crate::scenario) fn resource_quota_schema() -> Json {
     let quota = json!({
         "name": { "type": "string", "description": "Name of the ResourceQuota and of its limited resource, as shown \
             in messages." },
-        "kind": { "enum": QUOTA_OBJECT_KINDS, "default": QUOTA_OBJECT_KINDS[0], "description": "The kind of object that sets the limit." },
+        "kind": {
+            "enum": QUOTA_OBJECT_KINDS, "default": QUOTA_OBJECT_KINDS[0],
+            "description": "The kind of object that sets the limit."
+        },
         "hard": { "type": "integer", "minimum": 0, "description": "The ResourceQuota's hard limit, in any unit." },
         "per_pod": {
             "type": "object", "additionalProperties": { "type": "integer", "minimum": 0 },

@@ -14,7 +14,7 @@ use crate::strategy::actor::{Actor, Orders, Wait};
 use crate::strategy::drain::{DrainSettings, GONE_POLL};
 use crate::strategy::entry::{StrategyEntry, Target};
 use crate::strategy::shell::{
-    COMMAND_STARTUP_TIME_SETTING, DELETE_EMPTYDIR_DATA, DRAIN_FORCE_FLAG_SETTING, DRAIN_METHOD_SETTING,
+    COMMAND_STARTUP_TIME_SETTING, DELETE_EMPTYDIR_DATA, DRAIN_FORCE_SETTING, DRAIN_METHOD_SETTING,
     EVICTION_RETRY_OVERHEAD_SETTING, delay_if_drain_is_scripted, typed_drain,
 };
 use crate::strategy::start::{START, waits_for};
@@ -125,7 +125,7 @@ static MANUAL_RESTART_SETTINGS: [Setting; 17] = [
         "Time limit for draining a node (kubectl drain --timeout); 0s means no limit.",
         "kubectl pkg/cmd/drain/drain.go",
     ),
-    DRAIN_FORCE_FLAG_SETTING,
+    DRAIN_FORCE_SETTING,
     DELETE_EMPTYDIR_DATA,
     duration_setting(
         "worker_down",

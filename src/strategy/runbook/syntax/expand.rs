@@ -362,8 +362,8 @@ fn split_ssh_arguments(mut arguments: &[String]) -> Result<(&str, &[String]), Us
 
 /// Converts the arguments of `fault KIND [TARGET] [KEY=VALUE...]` to the keys of a `[[fault]]` table.
 fn parse_fault_arguments(arguments: &[String]) -> Result<Vec<(String, String)>, UsageError> {
-    const FAULT_USAGE_HELP: &str = "write `fault KIND [TARGET] [KEY=VALUE...]`, as in `fault node-power-off workers-1 lasting=5m`; \
-                        `rollproof list faults` lists the kinds";
+    const FAULT_USAGE_HELP: &str = "write `fault KIND [TARGET] [KEY=VALUE...]`, as in `fault node-power-off workers-1 \
+                        lasting=5m`; `rollproof list faults` lists the kinds";
     let mut positional = ["kind", "target"].into_iter();
     let mut keys: Vec<(String, String)> = Vec::new();
     for word in arguments {

@@ -191,13 +191,8 @@ impl KopsCommand {
                     worker_template_version: state.cluster_spec_version,
                     ..state
                 };
-                return start_rolling_update(
-                    release,
-                    &RollingUpdateOptions { uses_reconcile_command: true, ..RollingUpdateOptions::default() },
-                    state,
-                    *applies,
-                    context,
-                );
+                let options = RollingUpdateOptions { uses_reconcile_command: true, ..RollingUpdateOptions::default() };
+                return start_rolling_update(release, &options, state, *applies, context);
             }
             KopsCommand::Validate { wait, count } => {
                 let now = context.actor_context.now();

@@ -304,10 +304,8 @@ impl Api {
             }
             ApiEvent::Marked { master, generation, used } => {
                 let backend = &self.load_balancer.backends[master];
-                if backend.health_generation == generation
-                    && backend.in_rotation != used
-                    && (backend.registered || !used)
-                {
+                let is_current = backend.health_generation == generation;
+                if is_current && backend.in_rotation != used && (backend.registered || !used) {
                     self.set_in_rotation(master, used, ctx);
                 }
             }

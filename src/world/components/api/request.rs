@@ -46,8 +46,8 @@ pub struct Requests {
     older_indexes: BTreeMap<u32, u32>,
 }
 
-/// Maximum length of the `Requests::recent_indexes` index per request in flight. Beyond that, its oldest entries move to
-/// `Requests::older_indexes`.
+/// Maximum length of the `Requests::recent_indexes` index per request in flight. Beyond that, its oldest entries move
+/// to `Requests::older_indexes`.
 const MAX_INDEX_ENTRIES_PER_REQUEST: usize = 32;
 
 impl Requests {

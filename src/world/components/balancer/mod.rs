@@ -129,8 +129,8 @@ impl Balancers {
         self.apps[app].as_ref().map_or_else(announced, |balancer| balancer.group.active_targets())
     }
 
-    /// Updates `targets`, the result of the previous call for `app`, to equal [`Balancers::used`]. Returns the part of it
-    /// that was replaced.
+    /// Updates `targets`, the result of the previous call for `app`, to equal [`Balancers::used`]. Returns the part of
+    /// it that was replaced.
     pub(crate) fn publish_targets(&mut self, app: AppId, targets: &mut Vec<Target>) -> TargetListChange {
         if let Some(group) = self.target_group_mut(app) {
             return group.publish_active_targets(targets);
@@ -351,8 +351,8 @@ impl Balancers {
         }
     }
 
-    /// Records that one of the workload's Pod objects was removed. Each node's health check reflects that from the node's
-    /// next kube-proxy sync on.
+    /// Records that one of the workload's Pod objects was removed. Each node's health check reflects that from the
+    /// node's next kube-proxy sync on.
     pub(crate) fn on_pod_removed(&mut self, app: AppId, ctx: &Ctx<'_>) {
         if has_node_targets(&ctx.spec.apps[app]) && self.apps[app].is_some() {
             self.nodes.record_pod_removal(app);

@@ -82,8 +82,8 @@ impl ControllerContext<'_> {
     pub(super) fn is_node_in_service(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
         self.cached_node(node, ctx).is_some() && !self.is_out_of_service(node, ctx)
     }
-    /// Sends a write for work queue key `key`. The response is decoded as [`WriteOrigin::Reconcile`]. The caller must also
-    /// record the write with `Workqueue::record_write_sent`.
+    /// Sends a write for work queue key `key`. The response is decoded as [`WriteOrigin::Reconcile`]. The caller must
+    /// also record the write with `Workqueue::record_write_sent`.
     pub(super) fn write_for_queue_key(&self, key: Key, change: Change, ctx: &mut Ctx<'_>) {
         let (kind, index) = match key {
             Key::Deployment(app) => (1, app.index()),

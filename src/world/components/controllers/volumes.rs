@@ -154,11 +154,8 @@ impl AttachDetachController {
         ctx: &mut Ctx<'_>,
     ) {
         self.current_operations[volume.index()] = operation;
-        let (VolumeOperation::Attaching(_, at) | VolumeOperation::Detaching(at) | VolumeOperation::AwaitingUnmount(at)) =
-            operation
-        else {
-            return;
-        };
+        use VolumeOperation::{Attaching, AwaitingUnmount, Detaching};
+        let (Attaching(_, at) | Detaching(at) | AwaitingUnmount(at)) = operation else { return };
         ctx.at(at, Event::Controllers(ControllersEvent::Volume { master: manager.control_plane_node, volume }));
     }
 

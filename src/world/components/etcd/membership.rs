@@ -310,8 +310,8 @@ impl Etcd {
         self.members.iter().enumerate().filter(started).count()
     }
 
-    /// Returns the number of voters that this member has been connected to for at least `MIN_PEER_CONNECTED_TIME`, including
-    /// itself.
+    /// Returns the number of voters that this member has been connected to for at least `MIN_PEER_CONNECTED_TIME`,
+    /// including itself.
     fn connected_voter_count(&self, member: usize) -> usize {
         let config = self.config_known_to(member);
         let long = |other: usize| {

@@ -38,8 +38,7 @@ use self::clients::PendingWrite;
 use self::delays::{EtcdSettings, member_rng_stream_name};
 use self::invariants::SafetyHistory;
 use self::leader_state::{LeaderState, ReplicationStreamState};
-use self::log::LogIndex;
-use self::log::Term;
+use self::log::{LogIndex, Term};
 use self::member::{Member, ProcessState};
 use self::membership::{ClusterVersion, MemberSet, MembershipConfig, PendingMemberChange};
 use self::peer_connections::StreamCloseReason;
@@ -282,8 +281,8 @@ impl Etcd {
     pub fn propose(&mut self, member: MasterId, request: RequestId, ctx: &mut Ctx<'_>) {
         self.replay_isolated_election_timeouts(ctx);
         self.accept_write(member.0 as usize, request, ctx);
-        // A proposal changes the reported status only if `replay_isolated_election_timeouts` replayed the campaigns of isolated
-        // members.
+        // A proposal changes the reported status only if `replay_isolated_election_timeouts` replayed the campaigns of
+        // isolated members.
         if self.isolated_voters != 0 {
             self.report_status_changes(ctx);
         }

@@ -131,7 +131,8 @@ impl Kubelets {
         }
     }
 
-    /// Checks the Node object at revision `revision`. If it is wrongly not Ready, schedules a status sync to correct it.
+    /// Checks the Node object at revision `revision`. If it is wrongly not Ready, schedules a status sync to correct
+    /// it.
     pub(super) fn on_node_observed(&mut self, node: NodeId, revision: Revision, ctx: &mut Ctx<'_>) {
         if self.api_wrongly_shows_not_ready(node, revision, ctx) {
             self.schedule_status_sync(node, ctx);

@@ -5,8 +5,8 @@ use crate::base::{Span, Time};
 use crate::world::ids::NodeId;
 use crate::world::store::{Phase, PodObject};
 
-/// The lifecycle stage of a pod worker. `PodWorker::process_running` and `PodWorker::has_sandbox` track separately whether the
-/// container process and the sandbox exist.
+/// The lifecycle stage of a pod worker. `PodWorker::process_running` and `PodWorker::has_sandbox` track separately
+/// whether the container process and the sandbox exist.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum PodWorkerStage {
     /// The kubelet has observed the pod but has not begun to create its sandbox.
@@ -19,9 +19,11 @@ pub(super) enum PodWorkerStage {
     Starting,
     /// The container has been started.
     Running,
-    /// The container has exited, but the kubelet has not detected it yet. `PodWorker::stage_timestamp` is the exit time.
+    /// The container has exited, but the kubelet has not detected it yet. `PodWorker::stage_timestamp` is the exit
+    /// time.
     Exited,
-    /// The container restart or image pull is in backoff. `PodWorker::stage_timestamp` is the time of the exit or failed pull.
+    /// The container restart or image pull is in backoff. `PodWorker::stage_timestamp` is the time of the exit or
+    /// failed pull.
     Backoff,
     /// The kubelet has observed the pod's deletion, and the pod worker is about to stop the container.
     DeletionObserved,
@@ -29,8 +31,8 @@ pub(super) enum PodWorkerStage {
     PreStopHook,
     /// SIGTERM has been sent. `PodWorker::stage_timestamp` is when SIGKILL is due.
     Stopping,
-    /// No container is running, and the sandbox is being removed. `PodWorker::stage_timestamp` is when the runtime reports the
-    /// container's exit, or `Time::NEVER` if no report is pending.
+    /// No container is running, and the sandbox is being removed. `PodWorker::stage_timestamp` is when the runtime
+    /// reports the container's exit, or `Time::NEVER` if no report is pending.
     RemovingSandbox,
     /// The sandbox is gone, and volumes and dead containers are being cleaned up.
     CleaningUp,

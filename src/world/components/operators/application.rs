@@ -69,8 +69,8 @@ impl ApplicationState {
         }
     }
 
-    /// Records that a pod is due to get SIGTERM. [`ApplicationState::update_and_take_pods_to_stop`] returns the pod once its
-    /// process may begin to shut down.
+    /// Records that a pod is due to get SIGTERM. [`ApplicationState::update_and_take_pods_to_stop`] returns the pod
+    /// once its process may begin to shut down.
     pub(crate) fn request_stop(&mut self, pod: PodId) {
         self.waiting_to_stop.push(pod);
     }

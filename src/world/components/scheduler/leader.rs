@@ -2,15 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use super::SchedulerEvent;
 use super::cache::SchedulerCache;
 use super::cached_node::{StaticNodeInfo, cordon_taint_or_label_filter, insufficient_resource};
 use super::filters::{CacheSnapshot, check_daemon_pod_fits, nodes_lacking_capacity};
 use super::node_picker::NodePicker;
-use super::preemption;
 use super::queue::SchedulingQueue;
 use super::unschedulable::Unschedulable;
 use super::volume_affinity::VolumeAffinity;
+use super::{SchedulerEvent, preemption};
 use crate::base::{Id, IdVec, Time, Version};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{ClientId, MasterId, NodeId, PodId};
@@ -74,7 +73,8 @@ impl Scheduler {
         }
     }
 
-    /// Lists all nodes and pods as of revision `revision`. If `enqueue_unbound`, unbound pods are queued for scheduling.
+    /// Lists all nodes and pods as of revision `revision`. If `enqueue_unbound`, unbound pods are queued for
+    /// scheduling.
     pub(super) fn list_nodes_and_pods(
         &mut self,
         revision: Revision,
