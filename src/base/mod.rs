@@ -18,7 +18,7 @@ pub(crate) use copy_on_write::CopyOnWrite;
 pub use id::{Id, IdVec};
 pub(crate) use id_set::IdSet;
 pub use name::Name;
-pub(crate) use ordering::{CollectBTreeMap, DynSort};
+pub(crate) use ordering::{CollectBTreeMap, CollectBTreeSet, DynSort};
 pub use pages::Pages;
 pub use pool::Pool;
 pub use quantity::{IntOrPercent, Rate, Ratio};

@@ -1,15 +1,22 @@
 //! Sorting for code that is not hot, with one compiled copy of the algorithm.
 //!
 //! The standard library compiles its whole sort, about 9 kB of machine code, again for every closure, and again for
-//! every iterator that is collected into a `BTreeMap`. Those copies were a tenth of this crate's machine code.
+//! every iterator that is collected into a `BTreeMap` or `BTreeSet`. Those copies would lengthen every build.
 
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// Stable sorts with the same results as `sort_by` and `sort_by_key`, but less machine code. They allocate and call the
-/// comparator through a pointer.
+/// Stable sorts with the same results as `sort`, `sort_by` and `sort_by_key`, but less machine code. They allocate and
+/// call the comparator through a pointer.
 pub(crate) trait DynSort<T> {
     fn dyn_sort_by(&mut self, compare: impl FnMut(&T, &T) -> Ordering);
+
+    fn dyn_sort(&mut self)
+    where
+        T: Ord,
+    {
+        self.dyn_sort_by(T::cmp);
+    }
 
     fn dyn_sort_by_key<K: Ord>(&mut self, mut key: impl FnMut(&T) -> K) {
         self.dyn_sort_by(|a, b| key(a).cmp(&key(b)));
@@ -56,6 +63,17 @@ pub(crate) trait CollectBTreeMap<K: Ord, V>: Iterator<Item = (K, V)> + Sized {
 
 impl<K: Ord, V, I: Iterator<Item = (K, V)>> CollectBTreeMap<K, V> for I {}
 
+/// Collects values into a `BTreeSet` without compiling a sort.
+pub(crate) trait CollectBTreeSet<T: Ord>: Iterator<Item = T> + Sized {
+    fn collect_set(self) -> BTreeSet<T> {
+        let mut set = BTreeSet::new();
+        set.extend(self);
+        set
+    }
+}
+
+impl<T: Ord, I: Iterator<Item = T>> CollectBTreeSet<T> for I {}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -68,6 +86,7 @@ mod tests {
             cold.dyn_sort_by_key(|(key, _)| *key);
             standard.sort_by_key(|(key, _)| *key);
             proptest::prop_assert_eq!(cold, standard);
+            proptest::prop_assert_eq!(pairs.iter().collect_set(), BTreeSet::from_iter(&pairs));
             proptest::prop_assert_eq!(pairs.iter().copied().collect_map(), BTreeMap::from_iter(pairs));
         }
     }

@@ -14,6 +14,7 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, CommandFactory, FromArgMatches};
 
 use super::args::{Args, Command, KUBE_CONTEXT_ENV_VAR, SET_OPTION_ENV_VAR, ScenarioArgs, switch_parser};
+use crate::base::{CollectBTreeMap, CollectBTreeSet};
 use crate::cli::input::plan::input_is_scenario;
 
 /// Pairs of argument ids: the first argument's environment variable is ignored when the second argument is on the
@@ -122,7 +123,8 @@ fn map_args(command: clap::Command, change: &dyn Fn(Arg) -> Arg) -> clap::Comman
 fn ids_given_on_command_line(matches: &ArgMatches) -> BTreeSet<&str> {
     let ids = matches.ids().map(clap::Id::as_str);
     let own = ids.filter(|id| matches.value_source(id) == Some(ValueSource::CommandLine));
-    own.chain(matches.subcommand().into_iter().flat_map(|(_, matches)| ids_given_on_command_line(matches))).collect()
+    own.chain(matches.subcommand().into_iter().flat_map(|(_, matches)| ids_given_on_command_line(matches)))
+        .collect_set()
 }
 
 /// Returns the names of the environment variables that supply a value to this subcommand, keyed by clap argument id.
@@ -138,7 +140,7 @@ fn env_vars_in_use(subcommand: Option<&str>, command_line_ids: &BTreeSet<&str>) 
             || ENV_VARS_OVERRIDDEN_BY_FLAGS.iter().any(|(option, by)| *option == id && command_line_ids.contains(by));
         (!is_off && !is_overridden).then(|| (id.to_owned(), name.to_string_lossy().into_owned()))
     };
-    root.get_arguments().chain(own).filter_map(in_use).collect()
+    root.get_arguments().chain(own).filter_map(in_use).collect_map()
 }
 
 fn scenario_args_mut(command: &mut Command) -> Option<&mut ScenarioArgs> {

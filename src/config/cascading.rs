@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::diagnostic::{Diagnostics, Place, Problem, Severity, code};
 use super::value::{Table, Value, ValueKind};
+use crate::base::CollectBTreeSet;
 
 /// A section of the file: the index of a top-level key and, optionally, of a table under it, such as one workload under
 /// `app` or one pool under `node_pool`.
@@ -29,9 +30,9 @@ impl Diagnostics {
         let parts = if may_follow.contains(&true) { sections_by_location(root) } else { BTreeMap::new() };
         let is_mistake = |(problem, follower): &(&Problem, &bool)| !**follower && problem.severity == Severity::Error;
         let mistakes: BTreeSet<Place> =
-            problems.iter().zip(&may_follow).filter(is_mistake).map(|(problem, _)| problem.place).collect();
+            problems.iter().zip(&may_follow).filter(is_mistake).map(|(problem, _)| problem.place).collect_set();
         let broken: BTreeSet<TopKeyAndSubtableIndex> =
-            mistakes.iter().filter_map(|place| parts.get(place).copied()).collect();
+            mistakes.iter().filter_map(|place| parts.get(place).copied()).collect_set();
         let follows =
             |place: &Place| mistakes.contains(place) || parts.get(place).is_some_and(|part| broken.contains(part));
         let mut told = BTreeSet::new();

@@ -275,7 +275,7 @@ impl SyntaxError {
 pub(super) fn blank_lines_of_valueless_keys(text: &str, errors: &mut Vec<Error>) -> Option<String> {
     let valueless = errors.iter().filter(|error| error.message().starts_with("key with no value"));
     let mut places: Vec<usize> = valueless.filter_map(Error::span).map(|span| span.start).collect();
-    places.sort_unstable();
+    places.dyn_sort();
     let open = nesting::enclosing_bracket_offsets(text, places.iter().copied());
     let outside = places.into_iter().zip(open).filter(|(at, open)| open.is_none() && text.is_char_boundary(*at));
     let lone: Vec<usize> = outside.map(|(at, _)| at).take(MAX_VALUELESS_KEYS).collect();

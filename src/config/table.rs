@@ -8,6 +8,7 @@ use super::nesting;
 use super::source::{SourceId, Sources, TextSpan};
 use super::syntax::{self, SyntaxErrors};
 use super::value::{Key, Table, Value, ValueKind, truncate_with_ellipsis};
+use crate::base::DynSort;
 
 /// Maximum number of values, including tables and arrays, in one text. A scenario may list every pod of a large
 /// cluster.
@@ -105,7 +106,7 @@ impl TomlConverter<'_> {
     fn convert_table(&mut self, parsed: DeTable<'_>, place: Place, depth: usize) -> Table {
         let mut pairs: Vec<_> = parsed.into_iter().collect();
         // The parser sorts keys by name; restore source order.
-        pairs.sort_by_key(|(key, _)| key.span().start);
+        pairs.dyn_sort_by_key(|(key, _)| key.span().start);
         let mut table = Table::empty(place);
         for (key, value) in pairs {
             let key_place = self.location(key.span());

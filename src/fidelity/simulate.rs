@@ -13,6 +13,7 @@ use super::public::{self, PUBLIC, PublicCase, Unrunnable};
 use super::report::PublicCase as PublicCaseResult;
 use super::row::Rows;
 use super::{Case, pair_measured_and_simulated};
+use crate::base::CollectBTreeSet;
 use crate::scenario::{self, Scenario};
 use crate::sim::{self, Watch};
 
@@ -73,7 +74,7 @@ pub(super) fn thread_pool(jobs: usize) -> Result<rayon::ThreadPool, Failed> {
 pub(super) fn simulate_cases(cases: &[Case], work: Work<'_>) -> Result<Vec<Vec<Sample>>, Failed> {
     let Work { seeds, progress, .. } = work;
     let pool = thread_pool(work.jobs)?;
-    let plans: BTreeSet<(&str, &Plan)> = cases.iter().map(|case| (case.experiment.name, &case.plan)).collect();
+    let plans: BTreeSet<(&str, &Plan)> = cases.iter().map(|case| (case.experiment.name, &case.plan)).collect_set();
     let (total, done) = (plans.len() as u64 * seeds, AtomicU64::new(0));
     let mut simulated: BTreeMap<(&str, &Plan), Vec<Rows>> = BTreeMap::new();
     let (mut samples, mut repetitions) = (Vec::new(), 0);

@@ -1,9 +1,9 @@
 //! Addresses the values in TOML and YAML files by dotted path, and finds changes to those that are locked.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::definition::is_manifest;
-use crate::base::DynSort;
+use crate::base::{CollectBTreeSet, DynSort};
 use crate::config::{Diagnostics, Key, Place, Sources, Table, Value, ValueKind, parse, render_wrapped};
 use crate::import::Files;
 
@@ -105,7 +105,7 @@ impl FileFields {
             edited.table_name_order.get(*path).is_some_and(|other| other != *names && sorted(other) == sorted(names))
         });
         let changed = revalued.chain(reordered.map(|(path, _)| path)).filter(|path| is_locked(path));
-        changed.map(|path| path.join(".")).collect::<BTreeSet<String>>().into_iter().collect()
+        changed.map(|path| path.join(".")).collect_set().into_iter().collect()
     }
 }
 

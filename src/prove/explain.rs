@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::reference::reference;
+use crate::base::{CollectBTreeSet, DynSort};
 use crate::observe::propagation_outage::{PropagationOutage, longest_request_risk_period};
 use crate::observe::trace::{Record, Trace};
 use crate::observe::{laws, tell};
@@ -123,7 +124,7 @@ fn explain_longest_period_at_risk(
     let ends: BTreeSet<usize> = [absence.end_event_index, exposure.last_api_timeout(trace), exposure.end_event_index]
         .into_iter()
         .flatten()
-        .collect();
+        .collect_set();
     steps.extend(ends.into_iter().map(|place| causal_chain_step(trace, place, 1)));
     steps
 }
@@ -143,7 +144,7 @@ fn explain_quorum_loss(trace: &Trace, last_record_index: usize) -> Vec<Step> {
         }
     }
     let mut stops: Vec<usize> = down.into_values().collect();
-    stops.sort_unstable();
+    stops.dyn_sort();
     let mut steps = Vec::new();
     for stop in stops {
         let places = tell::leading_to(trace, stop);

@@ -51,9 +51,9 @@ use super::explore::search::ENUMERATED_SEED;
 use super::remedies::change::CUSTOM_RESOURCE_FIELD_PLACEHOLDER;
 use super::review::{self, AssumptionReview};
 use super::stored::batch::{BatchRunner, Failed, Work, catch_run_failure};
-use crate::base::DynSort;
 #[cfg(feature = "cli")]
 use crate::base::Version;
+use crate::base::{CollectBTreeSet, DynSort};
 use crate::config::Setting;
 use crate::import::patch::{
     APPLY_SCRIPT_FILE_NAME, PatchDraft, PatchOutcome as Planned, SettingChangeRequest, patch_folder_files, plan_patches,
@@ -346,7 +346,7 @@ impl Trial {
             failing.remove(0);
         };
         let highest = |figure: fn(&Came) -> f64| samples.iter().map(|it| figure(&it.metrics)).fold(0.0, f64::max);
-        let affected: BTreeSet<&String> = failing.iter().flat_map(|sample| &sample.affected_workloads).collect();
+        let affected: BTreeSet<&String> = failing.iter().flat_map(|sample| &sample.affected_workloads).collect_set();
         Ok(Trial {
             verdict: outcome.verdict,
             seed: outcome.seed,

@@ -13,7 +13,7 @@ use super::assess::weighing::poisson_pmf;
 use super::report::count_phrase;
 use super::stored::batch::{BatchRunner, Failed, Work, catch_run_failure};
 use super::{probability, progress};
-use crate::base::{Name, Span, Time};
+use crate::base::{DynSort, Name, Span, Time};
 use crate::config::nearest;
 use crate::engine::Draws;
 use crate::fault::Trigger;
@@ -301,7 +301,7 @@ impl<'a> FaultRates<'a> {
             Some((Time::from_nanos(1 + draw.below(self.period.as_nanos().max(1))), fault?))
         };
         let mut times: Vec<(Time, usize)> = (0..faults).filter_map(arrival).collect();
-        times.sort_unstable();
+        times.dyn_sort();
         let reached = catch_run_failure(seed, Vec::new, || {
             let mut run = Simulation::new(self.plan, seed, false)?;
             run.set_fixed_fault_arrivals(FixedFaultTimes { until: Time::ZERO + self.period, times });

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::context::ReadContext;
 use super::{ObjectName, Scenario};
-use crate::base::{Id, IdVec, IntOrPercent};
+use crate::base::{CollectBTreeSet, Id, IdVec, IntOrPercent};
 use crate::config::{Item, Problem, code, nearest};
 use crate::world::ids::AppId;
 use crate::world::spec::{BudgetRule, ClusterLayout, EvictionAnswer, Keeper, LastCopyPolicy, OperatorPdb, Spec};
@@ -94,7 +94,7 @@ pub(super) fn read_accepted_findings(
 /// Removes the drain blockers, such as PodDisruptionBudgets, of workloads whose `blocks` finding is accepted.
 pub(super) fn remove_accepted_drain_blockers(accepted: &AcceptedFindings, spec: &mut Spec, layout: &mut ClusterLayout) {
     let blockers = accepted.iter().filter(|(_, severity)| *severity == Severity::Blocks);
-    let blockers: BTreeSet<AppId> = blockers.map(|(app, _)| *app).collect();
+    let blockers: BTreeSet<AppId> = blockers.map(|(app, _)| *app).collect_set();
     if !blockers.is_empty() {
         remove_eviction_blockers(spec, layout, &blockers);
     }

@@ -1,5 +1,6 @@
 //! Custom strategies, fault kinds and invariants that a program using the library adds to the built-in ones.
 
+use crate::base::DynSort;
 use crate::config::{Diagnostics, Entry, Place, Problem, code, nearest};
 use crate::fault::{self, FaultEntry, UnknownFault};
 use crate::observe::own::Law;
@@ -99,7 +100,7 @@ impl Own {
         let mut strategies: Vec<&str> = self.all_strategies().map(|strategy| strategy.entry.name).collect();
         let mut faults: Vec<&str> = self.all_faults().map(|kind| kind.entry.name).collect();
         for (what, names) in [("strategies", &mut strategies), ("fault kinds", &mut faults)] {
-            names.sort_unstable();
+            names.dyn_sort();
             for pair in names.windows(2).filter(|pair| pair[0] == pair[1]) {
                 report(format!("two {what} are named `{}`", pair[0]), "rename the custom strategy or fault kind");
             }

@@ -10,7 +10,7 @@ use super::settings::{key_hints, presets};
 use super::upgrade::pool_strategy::PoolStrategies;
 use super::upgrade::{fault, strategy};
 use super::{Limits, Own, assumed, runbook, wrong_file_type};
-use crate::base::{IdVec, Ratio, Span};
+use crate::base::{CollectBTreeSet, IdVec, Ratio, Span};
 use crate::config::{
     Diagnostics, Key, Override, Place, Problem, Record, Severity, SourceId, Sources, Table, Value, ValueKind, mistakes,
     parse as parse_text, records, render, render_wrapped,
@@ -108,7 +108,7 @@ impl Scenario {
             _ => &[],
         });
         let accepted = accepted.filter_map(|id| if let ValueKind::String(id) = &id.kind { Some(id) } else { None });
-        let all: BTreeSet<&String> = accepted.chain(ids).collect();
+        let all: BTreeSet<&String> = accepted.chain(ids).collect_set();
         let value = |id: &String| Value { kind: ValueKind::String(id.clone()), place: Place::Nowhere };
         let all = ValueKind::Array(all.into_iter().map(value).collect());
         let mut table = self.table.clone();

@@ -1,9 +1,9 @@
 //! The state in which an upgrade leaves the cluster, and the capacity and maintenance windows that it used.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::outcome::NodeCount;
-use crate::base::{Id, Span, Time, Version};
+use crate::base::{CollectBTreeSet, Id, Span, Time, Version};
 use crate::observe::figures::{Figures, StepSpan};
 use crate::scenario::Scenario;
 use crate::strategy::Target;
@@ -130,5 +130,5 @@ pub(super) fn rollback_duration(figures: &Figures, end: Time) -> Option<Span> {
 /// belongs to that window. `None` if the window never closes.
 pub(super) fn maintenance_windows_used(figures: &Figures, window: Window) -> Option<u64> {
     let opened = |step: &StepSpan| step.start.last_tick(Time::ZERO + window.opens, window.every);
-    (window.lasts < window.every).then(|| upgrade_tool_steps(figures).map(opened).collect::<BTreeSet<_>>().len() as u64)
+    (window.lasts < window.every).then(|| upgrade_tool_steps(figures).map(opened).collect_set().len() as u64)
 }

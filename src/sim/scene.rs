@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::node_positions::{current_replica_in_slot_of, nodes_by_slot};
 use super::simulation::Simulation;
-use crate::base::{Id, IdVec};
+use crate::base::{DynSort, Id, IdVec};
 use crate::fault::Target;
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId, ZoneId};
 use crate::world::messages::fact::{StepPhase, Unit};
@@ -224,7 +224,7 @@ impl Scene<'_> {
         let fewest = all.iter().map(|(elsewhere, _)| *elsewhere).min().unwrap_or(MAX_COUNTED_READY_PEERS);
         let mut apps: Vec<u32> = all.into_iter().filter(|(count, _)| *count == fewest).map(|(_, app)| app).collect();
         apps.extend(store.pods_on(*node).iter().filter_map(|pod| self.replica_role_class_id(*pod)));
-        apps.sort_unstable();
+        apps.dyn_sort();
         apps.dedup();
         let (progress, neighbours) = (self.progress.status_of(Some(pool), slot), self.ready_peer_count_in_zone(*node));
         Situation::Machine { group: pool, neighbours, progress, elsewhere: fewest, apps }

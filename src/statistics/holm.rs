@@ -1,12 +1,14 @@
 //! Holm's step-down correction for multiple hypothesis tests.
 
+use crate::base::DynSort;
+
 /// Returns Holm-adjusted p-values, which can be compared directly with the family-wise error rate.
 ///
 /// The probability of rejecting any true hypothesis is then at most that rate, even if the tests are dependent. The
 /// results are in input order and capped at 1. S. Holm, Scandinavian Journal of Statistics 6, 1979.
 pub fn adjusted(p_values: &[f64]) -> Vec<f64> {
     let mut order: Vec<usize> = (0..p_values.len()).collect();
-    order.sort_by(|one, other| p_values[*one].total_cmp(&p_values[*other]));
+    order.dyn_sort_by(|one, other| p_values[*one].total_cmp(&p_values[*other]));
     let mut adjusted = vec![1.0; p_values.len()];
     let mut floor: f64 = 0.0;
     for (rank, &index) in order.iter().enumerate() {

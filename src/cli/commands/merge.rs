@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use crate::base::CollectBTreeSet;
 use rollproof::report::formats::reproduce;
 use rollproof::report::safe::escaped;
 
@@ -48,7 +49,7 @@ pub(crate) fn run_merge_command(args: &Args, options: &MergeArgs, terminal: &mut
 /// If any shards are missing, an error message that lists them and gives the command to run the first missing shard.
 fn missing_shards_error(parts: &[CompletedShard]) -> Option<String> {
     let first = parts.first()?;
-    let there: BTreeSet<u32> = parts.iter().map(|part| part.metadata.part).collect();
+    let there: BTreeSet<u32> = parts.iter().map(|part| part.metadata.part).collect_set();
     let missing: Vec<String> =
         (1..=first.metadata.of).filter(|part| !there.contains(part)).map(|part| part.to_string()).collect();
     let shard = format!("{}/{}", missing.first()?, first.metadata.of);

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
+use crate::base::CollectBTreeSet;
 use rollproof::report::safe::{escaped, wrapped};
 use rollproof::scenario::shipped;
 
@@ -35,7 +36,7 @@ pub(crate) fn list_entries(columns: usize) -> Vec<ListEntry> {
 
 /// The names of all built-in and local scenarios.
 fn scenario_names() -> BTreeSet<String> {
-    let mut names: BTreeSet<String> = shipped::ALL.iter().map(|one| one.name.to_owned()).collect();
+    let mut names: BTreeSet<String> = shipped::ALL.iter().map(|one| one.name.to_owned()).collect_set();
     for entry in file_names(Path::new("scenarios")) {
         names.extend(scenario_name_from_file_name(&entry));
         names.extend(file_names(Path::new(&format!("scenarios/{entry}"))).iter().filter_map(|inside| {

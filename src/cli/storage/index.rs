@@ -4,6 +4,7 @@ use std::fs;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
+use crate::base::DynSort;
 use rollproof::report::safe::escaped;
 
 use super::files::OutputDir;
@@ -40,7 +41,7 @@ pub(crate) fn update_results_index(output_dir: &Path) -> Result<(), Failure> {
 fn subdirectories(parent: &Path) -> Vec<PathBuf> {
     let inside = fs::read_dir(parent).into_iter().flatten().filter_map(|entry| Some(entry.ok()?.path()));
     let mut found: Vec<PathBuf> = inside.filter(|path| path.is_dir() && !path.is_symlink()).collect();
-    found.sort();
+    found.dyn_sort();
     found
 }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use crate::base::{CollectBTreeSet, DynSort};
 use rollproof::config::printed;
 use rollproof::prove::Part;
 use rollproof::report::json;
@@ -136,7 +137,7 @@ fn collect_shard_metadata(folder: &Path, depth_left: usize, found_shards: &mut V
     let Some(depth_left) = depth_left.checked_sub(1) else { return };
     let Ok(entries) = std::fs::read_dir(folder) else { return };
     let mut inside: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).filter(|path| path.is_dir()).collect();
-    inside.sort();
+    inside.dyn_sort();
     inside.iter().for_each(|path| collect_shard_metadata(path, depth_left, found_shards));
 }
 
@@ -241,7 +242,7 @@ pub(crate) fn describe_request_difference(first_json: &str, second_json: &str) -
     if first_json.contains_key("plans") != second_json.contains_key("plans") {
         return "one shard is from `prove` and the other from `compare`".to_owned();
     }
-    let keys: BTreeSet<&String> = first_json.keys().chain(second_json.keys()).collect();
+    let keys: BTreeSet<&String> = first_json.keys().chain(second_json.keys()).collect_set();
     let differ = keys.into_iter().filter(|key| first_json.get(*key) != second_json.get(*key));
     format!(
         "the shards were run with different inputs: {}",

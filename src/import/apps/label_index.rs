@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::App;
+use crate::base::DynSort;
 use crate::config::selector::{LabelRequirement, Operator, Selector};
 use crate::import::objects::kinds::Kind;
 
@@ -55,7 +56,7 @@ impl<'a> WorkloadLabelIndex<'a> {
         };
         let mut candidates: Vec<usize> =
             narrowest.into_iter().flatten().chain(&namespace.custom_resources).copied().collect();
-        candidates.sort_unstable();
+        candidates.dyn_sort();
         candidates.dedup();
         candidates
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::App;
 use super::network::services::Service;
-use crate::base::CollectBTreeMap;
+use crate::base::{CollectBTreeMap, DynSort};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
 use crate::import::objects::{Labels, Object};
@@ -136,7 +136,7 @@ fn intercepted_api_operations(webhook: YamlRef<'_>, objects: &[Object<'_>]) -> V
             }
         }
     }
-    found.sort();
+    found.dyn_sort();
     found.dedup();
     found
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::upgrade_tools::KARPENTER_STRATEGY_NAME;
 use super::{Cluster, ControlPlaneNodes, NodePool, Taint, UpgradeTool, flags, to_owned_pairs};
+use crate::base::CollectBTreeSet;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
 use crate::import::output::naming::UniqueNameAllocator;
@@ -109,14 +110,14 @@ fn read_cluster_spec(cluster: &mut Cluster, object: &Object<'_>) {
 
 /// Returns an InstanceGroup's zones, or else its subnets, because on AWS each subnet is in one zone.
 fn instance_group_zones(yaml: YamlRef<'_>) -> BTreeSet<&str> {
-    let named: BTreeSet<&str> = yaml.items_at("spec.zones").filter_map(YamlRef::text).collect();
+    let named: BTreeSet<&str> = yaml.items_at("spec.zones").filter_map(YamlRef::text).collect_set();
     if named.is_empty() { yaml.items_at("spec.subnets").filter_map(YamlRef::text).collect() } else { named }
 }
 
 fn control_plane_nodes(groups: &[&Object<'_>]) -> Option<ControlPlaneNodes> {
     let first = groups.first()?;
     let count: u64 = groups.iter().map(|group| group.yaml.u64_at("spec.minSize").unwrap_or(1)).sum();
-    let zones: BTreeSet<&str> = groups.iter().flat_map(|group| instance_group_zones(group.yaml)).collect();
+    let zones: BTreeSet<&str> = groups.iter().flat_map(|group| instance_group_zones(group.yaml)).collect_set();
     Some(ControlPlaneNodes {
         count: Sourced::from_input(count.clamp(1, 9) as u32, first.yaml.location()),
         zone_count: (!zones.is_empty()).then(|| Sourced::from_input(zones.len().min(9) as u32, first.yaml.location())),

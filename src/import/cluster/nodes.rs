@@ -6,7 +6,7 @@ use super::static_pods::{api_server_nodes, requested_millicores_and_mib};
 use super::{
     Cluster, ControlPlaneAllocatable, ControlPlaneNodes, NodePool, Taint, is_static_pod, provider, to_owned_pairs,
 };
-use crate::base::Version;
+use crate::base::{CollectBTreeSet, Version};
 use crate::config::selector::{HOSTNAME_LABEL, NODE_NAME_FIELD};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::node_selector_terms;
@@ -211,7 +211,7 @@ fn min_cpu_and_memory(
 }
 
 fn zone_count(nodes: &[NodeObject<'_>]) -> Sourced<u32> {
-    let all: BTreeSet<&str> = nodes.iter().filter_map(NodeObject::zone).collect();
+    let all: BTreeSet<&str> = nodes.iter().filter_map(NodeObject::zone).collect_set();
     match nodes.iter().find(|node| node.zone().is_some()) {
         Some(node) => Sourced::from_input(all.len() as u32, node.location()),
         None => Sourced::assumed(1, "the control-plane nodes have no zone label"),
@@ -268,7 +268,7 @@ fn pool_from_nodes(name: &str, nodes: &[&NodeObject<'_>]) -> NodePool {
     pool.node_group_name = provider::pool_name(&first.object).map(str::to_owned);
     pool.upgrade_tool = nodes.iter().find_map(|node| provider::detect_upgrade_tool(&node.object));
     pool.count = Some(Sourced::from_input(nodes.len() as u32, first.location()));
-    let all: BTreeSet<&str> = nodes.iter().filter_map(|node| node.zone()).collect();
+    let all: BTreeSet<&str> = nodes.iter().filter_map(|node| node.zone()).collect_set();
     pool.zone_count = Some(match all.len() {
         0 => Sourced::assumed(1, "the nodes in this pool have no zone label"),
         count => Sourced::from_input(count as u32, first.location()),

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Cluster, flags};
-use crate::base::DynSort;
+use crate::base::{CollectBTreeSet, DynSort};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::output::tables::{Sourced, toml_string};
@@ -74,7 +74,11 @@ pub(super) fn has_api_server(objects: &[Object<'_>]) -> bool {
 
 /// The names of the nodes that run an API server.
 pub(super) fn api_server_nodes<'a>(objects: &[Object<'a>]) -> BTreeSet<&'a str> {
-    objects.iter().filter(|object| is_api_server(object)).filter_map(|pod| pod.yaml.text_at("spec.nodeName")).collect()
+    objects
+        .iter()
+        .filter(|object| is_api_server(object))
+        .filter_map(|pod| pod.yaml.text_at("spec.nodeName"))
+        .collect_set()
 }
 
 /// Whether a kubelet runs a pod from a file: the object is a mirror pod, or the manifest of a well-known static pod.

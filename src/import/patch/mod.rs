@@ -24,7 +24,7 @@ use super::output::tables::ScenarioTable;
 use super::sources::read::Files;
 use super::syntax::tree::{Document, YamlNode, YamlRef, YamlValue};
 use super::{Options, import_with_inspector};
-use crate::base::{CollectBTreeMap, Version};
+use crate::base::{CollectBTreeMap, DynSort, Version};
 pub(crate) use change::SettingChangeRequest;
 use edit::{Edit, EditedObject, FieldPath};
 pub(crate) use folder::{APPLY_SCRIPT_FILE_NAME, PatchFile, patch_folder_files};
@@ -156,7 +156,7 @@ fn source_file_names(files: &Files, objects: &[Object<'_>]) -> Vec<String> {
         return Vec::new();
     }
     let mut indexes: Vec<u32> = objects.iter().map(|object| object.yaml.file_index).collect();
-    indexes.sort_unstable();
+    indexes.dyn_sort();
     indexes.dedup();
     indexes.into_iter().map(|index| files.file_names[index as usize].clone()).collect()
 }

@@ -6,7 +6,7 @@ use super::change::{SettingChangeRequest, WorkloadChange};
 use super::edit::{Edit, EditedObject};
 use super::yaml::Yaml;
 use super::{PatchOutcome, ResolvedInput};
-use crate::base::{CollectBTreeMap, Version};
+use crate::base::{CollectBTreeMap, DynSort, Version};
 use crate::import::apps::network::services::Service;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::kinds::Kind;
@@ -134,7 +134,7 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
                 _ => {}
             }
         }
-        changes.sort();
+        changes.dyn_sort();
         for (change, index, name) in changes {
             let Some(subject) = by_name.get(name) else { continue };
             let steps = self.plan_change(subject, &change);

@@ -6,7 +6,7 @@ use super::expression::{ExprValue, ExprVariables, Expression};
 use super::manifest::{self, YamlTemplate};
 use super::query::{NamedQueries, ObjectQuery};
 use super::{Profile, Profiles};
-use crate::base::DynSort;
+use crate::base::{CollectBTreeSet, DynSort};
 use crate::config::{Item, Place, Problem, Reader, Sources, TextSpan, code};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
@@ -147,7 +147,7 @@ impl Profiles {
         }
         let index = ObjectIndex::new(objects);
         let with_pods: BTreeSet<&str> =
-            objects.iter().filter(|it| it.kind == Kind::Pod).map(|it| it.namespace).collect();
+            objects.iter().filter(|it| it.kind == Kind::Pod).map(|it| it.namespace).collect_set();
         // An export of a live cluster already shows everything that the operator has created.
         let is_exported = |owner: &Object<'_>| {
             owner.kind == Kind::KnownCustomResource
@@ -176,7 +176,7 @@ pub(crate) fn merge_operator_objects<'a>(objects: &[Object<'a>], created: &'a [D
         return all;
     }
     let pods = ExistingPods::new(objects, &created.iter().map(|object| object.namespace).collect());
-    let mut known: BTreeSet<_> = objects.iter().map(Object::identity).collect();
+    let mut known: BTreeSet<_> = objects.iter().map(Object::identity).collect_set();
     for mut object in created {
         if object.name.is_empty() || pods.has_pods_of_workload(&object) || !known.insert(object.identity()) {
             continue;

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
 
+use crate::base::CollectBTreeSet;
 use crate::import::message::Message;
 use crate::import::syntax::tree::{YamlRef, YamlValue};
 use crate::import::syntax::unrendered;
@@ -109,7 +110,7 @@ pub(crate) struct FileRoles {
 /// Determines how the kustomizations use each file in `file_names`, for example as a patch.
 pub(crate) fn assign_kustomize_roles(kustomizations: &[Kustomization], file_names: &[String]) -> FileRoles {
     let files: Vec<PathBuf> = file_names.iter().map(|name| normalize_path(Path::new(name))).collect();
-    let read: BTreeSet<&Path> = files.iter().map(PathBuf::as_path).collect();
+    let read: BTreeSet<&Path> = files.iter().map(PathBuf::as_path).collect_set();
     let [mut advice, mut patches, mut resources, mut folders] = [const { BTreeSet::<&Path>::new() }; 4];
     let mut warnings = Vec::new();
     for kustomization in kustomizations {

@@ -5,6 +5,7 @@ use std::{fs, io};
 
 use super::kustomize;
 use super::terraform::has_terraform_extension;
+use crate::base::DynSort;
 use crate::import::syntax::pattern::Pattern;
 use crate::import::syntax::unrendered::has_template_file_extension;
 
@@ -90,7 +91,7 @@ impl DirectoryWalker<'_> {
                 }
             }
         }
-        inside.sort();
+        inside.dyn_sort();
         if inside.iter().any(|path| path.ends_with("Chart.yaml")) {
             self.entries.push(WalkEntry::HelmChart(folder.to_owned()));
             return Ok(());

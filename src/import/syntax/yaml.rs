@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use granit_parser::{ErrorKind, Event, Options, Parser, ScalarStyle, ScanError, StructureStyle, options};
 
 use super::tree::{YamlNode, YamlValue};
+use crate::base::CollectBTreeSet;
 
 /// The maximum nesting depth of a document: three times that of the deepest real file.
 pub const MAX_DEPTH: usize = 100;
@@ -378,7 +379,7 @@ impl<'t> TreeBuilder<'t> {
             }
         }
         if !merged.is_empty() {
-            let mut present: BTreeSet<Box<str>> = kept.iter().map(|(key, _)| key.clone()).collect();
+            let mut present: BTreeSet<Box<str>> = kept.iter().map(|(key, _)| key.clone()).collect_set();
             kept.extend(merged.into_iter().filter(|(key, _)| present.insert(key.clone())));
         }
         kept

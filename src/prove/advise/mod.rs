@@ -21,6 +21,7 @@ use super::findings::ProblemSubject;
 use super::remedies::{Cause, Change};
 use super::review::{self, AssumptionReview, ProgressAndCancellation};
 use super::stored::batch::{BatchRunner, Failed, Work, catch_run_failure};
+use crate::base::CollectBTreeSet;
 use crate::scenario::assumed::AssumptionTopic;
 use crate::scenario::{self, ObjectName, Scenario, Severity};
 use crate::sim;
@@ -221,7 +222,7 @@ impl FixSearch<'_, '_, '_, '_> {
                 .iter()
                 .filter(|(_, all_seeds)| all_seeds.iter().any(|it| it.workload().is_some() && is_new(it)));
             let new: BTreeSet<u64> =
-                usual_seeds.chain(slow_seeds).map(|(seed, _)| *seed).take(MAX_SEEDS_ADDED_PER_RESUMPTION).collect();
+                usual_seeds.chain(slow_seeds).map(|(seed, _)| *seed).take(MAX_SEEDS_ADDED_PER_RESUMPTION).collect_set();
             confirmed.normal_start.add(usual);
             confirmed.slow_start.add(slow);
             if stop_at_new_problem && !new.is_empty() && !self.is_out_of_time() {
@@ -236,7 +237,7 @@ impl FixSearch<'_, '_, '_, '_> {
     fn measure_without_each_change(&self, state: &TestedChanges, needed: &mut [Needed]) -> Result<(), Failed> {
         let changes = search::effective_changes(&state.steps);
         let mut without: BTreeMap<String, Came> = BTreeMap::new();
-        let keys: BTreeSet<&str> = changes.iter().map(|change| change.setting.key).collect();
+        let keys: BTreeSet<&str> = changes.iter().map(|change| change.setting.key).collect_set();
         for key in keys.into_iter().take_while(|_| !self.is_out_of_time()) {
             let mut steps: Vec<RemedyStep> = state.steps.clone();
             steps.iter_mut().for_each(|step| step.changes.retain(|change| change.setting.key != key));

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::peers::{self, ProblemInferredFromPeer};
 use super::trials::{TrialResults, TrialRunner, none_if_never_healthy, with_slow_start};
-use crate::base::Span;
+use crate::base::{CollectBTreeSet, Span};
 use crate::prove::findings::{Problem, ProblemSubject};
 use crate::prove::remedies::{Change, Remedy, ScenarioIndex, change};
 use crate::prove::stored::batch::Failed;
@@ -169,7 +169,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         blockers: BTreeMap<AppId, Problem>,
     ) -> Result<TestedChanges, Failed> {
         // Test slow pod start-ups for each changed workload, and for each workload whose start-up time is only assumed.
-        let changed: BTreeSet<AppId> = steps.iter().filter_map(|step| step.subject.workload()).collect();
+        let changed: BTreeSet<AppId> = steps.iter().filter_map(|step| step.subject.workload()).collect_set();
         let is_tested = |app: &AppId| changed.contains(app) || self.index.is_start_up_assumed(*app);
         let served = plan.spec.apps.ids().filter(|app| self.index.has_clients(*app));
         let slow_plan = with_slow_start(&plan, served.filter(is_tested));

@@ -14,7 +14,7 @@ use super::control::{ControlRunSample, ControlRunSpec, ControlRuns, InjectedFaul
 use super::cost::{Cost, harm_limit_with_tolerance, to_nanos};
 use super::unavoidable::{self, FailoverReplay};
 use super::violations::{Measure, ViolatingRun, Violation, ViolationClass};
-use crate::base::{DynSort, Span};
+use crate::base::{CollectBTreeSet, DynSort, Span};
 use crate::config::{Value, ValueKind};
 use crate::fault::Target;
 use crate::observe::failovers::{ControlPlaneFailover, ControlPlaneFailoverKind};
@@ -376,7 +376,9 @@ impl HarmClassifier {
 }
 
 fn accepted_outages_and_errors(plan: &Scenario) -> BTreeSet<(AppId, Severity)> {
-    plan.accepted_findings().filter(|(_, severity)| matches!(severity, Severity::Outage | Severity::Errors)).collect()
+    plan.accepted_findings()
+        .filter(|(_, severity)| matches!(severity, Severity::Outage | Severity::Errors))
+        .collect_set()
 }
 
 /// The control runs (same faults, no upgrade) that harmed the workload most, to repeat with the upgrade's unavoidable
@@ -415,5 +417,5 @@ fn explicitly_limited_invariants(plan: &Scenario, fault_count: u32) -> BTreeSet<
         plan.objective_with_faults.iter().rev().map(|(number, _)| *number).find(|number| *number <= fault_count);
     let own = tables.zip(number).and_then(|(tables, number)| table(tables.get(&number.to_string())));
     let given = |(key, _): &&(&str, &'static str)| own.as_ref().is_some_and(|own| own.get(key).is_some());
-    INVARIANTS_BY_OBJECTIVE_KEY.iter().filter(given).map(|(_, law)| *law).collect()
+    INVARIANTS_BY_OBJECTIVE_KEY.iter().filter(given).map(|(_, law)| *law).collect_set()
 }

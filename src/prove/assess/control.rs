@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use super::cost::{Cost, to_nanos};
 use super::outage;
 use super::unavoidable::FailoverReplay;
-use crate::base::{Span, Time, Version};
+use crate::base::{CollectBTreeSet, Span, Time, Version};
 use crate::fault::{FaultSpec, Target, Trigger};
 use crate::prove::explore::placement::Aimed;
 use crate::scenario::{Chosen, Scenario};
@@ -254,7 +254,7 @@ impl ControlRuns {
         // A leader failover or API reconnection is temporary, so replaying one never excuses permanent harm.
         let lasts = run.is_exposed() && replay.is_none();
         let outcome = run.with_totals_only().complete(&plan, Watch::default())?.outcome;
-        let laws: BTreeSet<String> = outcome.reasons.into_iter().map(|reason| reason.law).collect();
+        let laws: BTreeSet<String> = outcome.reasons.into_iter().map(|reason| reason.law).collect_set();
         let cost = Cost { exposed: to_nanos(outcome.requests.exposed_s), lasts, laws };
         Ok(Some(ControlRunResult {
             parameters,

@@ -4,6 +4,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::control::InjectedFault;
+use crate::base::DynSort;
 use crate::fault::Target;
 use crate::observe::laws;
 use crate::prove::stored::tally::FaultKeys;
@@ -126,7 +127,7 @@ impl Violation {
     pub(crate) fn new(class: ViolationClass, faults: &[InjectedFault<'_>], example: ViolatingRun) -> Violation {
         let flaw = Some(&example).filter(|_| class == ViolationClass::Flaw);
         let mut kinds: Vec<&str> = faults.iter().map(|(fault, _)| fault.kind.entry.name).collect();
-        kinds.sort_unstable();
+        kinds.dyn_sort();
         let key = ViolationKey {
             class,
             faults: faults.len() as u32,

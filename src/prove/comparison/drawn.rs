@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::sweep::Point;
+use crate::base::DynSort;
 use crate::prove::assess::cost::to_nanos;
 use crate::sim::Outcome;
 use crate::sim::outcome::{FiredFault, LIMIT, UpgradeResult, Verdict};
@@ -102,7 +103,7 @@ impl Drawn {
         let (refuted, ending) = (outcome.verdict == Verdict::Refuted, Ending::from_outcome(outcome));
         let reasons = outcome.reasons.iter().filter(|reason| refuted && reason.law != LIMIT);
         let mut violated: Vec<String> = reasons.map(|reason| reason.law.clone()).collect();
-        violated.sort_unstable();
+        violated.dyn_sort();
         violated.dedup();
         let faults = |keep: fn(&FiredFault) -> bool| {
             outcome.faults_fired.iter().filter(|fired| keep(fired)).map(|fired| fired.fault.clone()).collect()

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::instants::Beside;
 use super::placement::Aimed;
-use crate::base::{Id, IdVec, Name};
+use crate::base::{CollectBTreeSet, Id, IdVec, Name};
 use crate::engine::Draws;
 use crate::fault::{PlanUnit, Target};
 use crate::sim::scene::{Scene, Situation, likeness};
@@ -155,7 +155,7 @@ impl EquivalenceClasses {
             .map(|one| (index_or_push(&mut kinds, one.kind.entry.name), index_or_push(&mut targets, one.target)));
         let targeted_faults = places.collect();
         let mut draw = Draws::new(seed, 1).at(0, Name::new("a check of alike faults"), 0);
-        let drawn: BTreeSet<u64> = (0..CROSS_CHECK_SAMPLE_SIZE).map(|_| draw.below(expected_injections)).collect();
+        let drawn: BTreeSet<u64> = (0..CROSS_CHECK_SAMPLE_SIZE).map(|_| draw.below(expected_injections)).collect_set();
         EquivalenceClasses {
             injection_coverage,
             workload_classes: likeness(spec),

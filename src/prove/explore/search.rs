@@ -12,7 +12,7 @@ use super::shortcuts::{EARLY_STOP_BATCH_PREFIX, FULL_RUN_BATCH_PREFIX, REPRESENT
 use super::summary::{proof_scope, summary_sentence, unfired_fault_hints};
 use super::windows::{self, VulnerableWindows};
 use super::{pairs, singles};
-use crate::base::Time;
+use crate::base::{CollectBTreeSet, Time};
 use crate::engine::fingerprint;
 use crate::fault::{FaultEntry, FaultSet};
 use crate::observe::laws;
@@ -463,7 +463,7 @@ impl ProofSearch<'_, '_, '_> {
             true => batch.starts_with(SCREENING_BATCH_PREFIX),
             false => batch.starts_with(REPRESENTATIVE_BATCH_PREFIX) || batch.starts_with(FULL_RUN_BATCH_PREFIX),
         });
-        let plotted: BTreeSet<&String> = enumerated.marks.iter().map(|mark| &mark.kind).collect();
+        let plotted: BTreeSet<&String> = enumerated.marks.iter().map(|mark| &mark.kind).collect_set();
         let sampled = found.marks.iter().filter(|mark| !plotted.contains(&mark.kind));
         let marks = enumerated.marks.iter().chain(sampled).cloned().collect();
         let kinds = self.targets_by_kind().iter().map(|aimed| (aimed[0].kind.entry.name, aimed.len() as u64)).collect();

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use serde::{Serialize, Serializer};
 
+use crate::base::CollectBTreeSet;
 use crate::prove::stored::tally::Tally;
 
 /// The name prefixes of stored results: for the faults that represent their equivalence classes, and for the
@@ -32,7 +33,7 @@ impl Shortcuts {
     pub fn of(batches: &[(String, Tally)]) -> Shortcuts {
         let refuting = |sort: &str| -> BTreeSet<&String> {
             let kinds = batches.iter().filter(|(name, _)| name.starts_with(sort)).flat_map(|(_, tally)| &tally.by_kind);
-            kinds.filter(|(_, counts)| counts.refuted > 0).map(|(kind, _)| kind).collect()
+            kinds.filter(|(_, counts)| counts.refuted > 0).map(|(kind, _)| kind).collect_set()
         };
         let missed_kinds = refuting(FULL_RUN_BATCH_PREFIX)
             .difference(&refuting(REPRESENTATIVE_BATCH_PREFIX))

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::placement::Aimed;
 use super::sampled::FaultedRunSimulator;
-use crate::base::{Name, Span, Time};
+use crate::base::{CollectBTreeSet, Name, Span, Time};
 use crate::engine::Draws;
 use crate::fault::{Target, Trigger};
 use crate::prove::assess::risk::group_by_failure_mechanism;
@@ -105,7 +105,7 @@ fn measure_vulnerable_windows_into(
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<(), Failed> {
     let singles = options.known_violations.groups.iter().filter(|group| group.key.faults == 1);
-    let strata: BTreeSet<FaultStratum> = singles.map(|group| FaultStratum::of_violation(&group.key)).collect();
+    let strata: BTreeSet<FaultStratum> = singles.map(|group| FaultStratum::of_violation(&group.key)).collect_set();
     let runs =
         (options.total_runs / strata.len().max(1) as u64).max(MIN_RUNS_PER_STRATUM).min(options.max_runs_per_stratum);
     let total = runs * strata.len() as u64;

@@ -15,7 +15,7 @@ pub(super) use diagnosis::{Problem, ProblemSubject, diagnose};
 pub(super) use wording::describe_problem;
 
 use super::remedies::{Cause, ScenarioIndex};
-use crate::base::DynSort;
+use crate::base::{CollectBTreeSet, DynSort};
 use crate::scenario::{Scenario, Severity};
 use crate::sim::evidence::WorkloadEvidence;
 use crate::sim::findings::Finding;
@@ -40,7 +40,7 @@ pub(super) fn add_findings(
         FindingCollector { index: &index, original_scenario, findings: Vec::new(), subjects: BTreeSet::new() };
     let mut problems = diagnose(&index, &finished.outcome);
     problems.extend(accepted_drain_blockers(simulated));
-    let mut blockers: BTreeSet<AppId> = unaccepted_drain_blockers(&problems).collect();
+    let mut blockers: BTreeSet<AppId> = unaccepted_drain_blockers(&problems).collect_set();
     report.add_problems(&problems, finished, false);
     report.add_delayed_queries(finished);
     let mut safe = report.unharmed_workloads(finished);

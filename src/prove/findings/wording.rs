@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::{Problem, ProblemSubject};
-use crate::base::Span;
 use crate::base::words::{counted, length, listed};
+use crate::base::{CollectBTreeSet, Span};
 use crate::observe::harm::{Downtime, FailureSymptom, StartupStage};
 use crate::observe::trace::Trace;
 use crate::observe::{Heard, laws, tell};
@@ -206,6 +206,6 @@ fn affected_workloads(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) 
         Place::App(caller) => [Some(group.app), Some(caller)],
         Place::Pool(_) | Place::Outside => [Some(group.app), None],
     });
-    let others: BTreeSet<AppId> = others.flatten().filter(|other| *other != app).collect();
+    let others: BTreeSet<AppId> = others.flatten().filter(|other| *other != app).collect_set();
     others.into_iter().map(|other| index.plan.workload_object_name(other).qualified()).collect()
 }

@@ -7,7 +7,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::edit::{self, PathSegment, key_path};
-use crate::base::{Id, Time};
+use crate::base::{DynSort, Id, Time};
 use crate::config::{Table, Value, ValueKind};
 use crate::fault::CATALOG;
 use crate::observe::laws;
@@ -459,7 +459,7 @@ impl<'s> Minimizer<'s> {
         let now = *now;
         let mut sizes = vec![1, 2, 3, now / 2];
         sizes.retain(|size| (1..now).contains(size));
-        sizes.sort_unstable();
+        sizes.dyn_sort();
         sizes.dedup();
         for size in sizes {
             let mut table = self.table.clone();

@@ -15,7 +15,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
 
-use crate::base::Span;
+use crate::base::{CollectBTreeSet, Span};
 use crate::observe::trace::Trace;
 use crate::scenario::Scenario;
 use crate::scenario::assumed::{AssumedValues, AssumptionTopic};
@@ -226,8 +226,13 @@ impl AssumptionReview {
         assumptions
             .iter_mut()
             .for_each(|assumption| assumption.fact = facts::example_facts_file_lines(simulated_scenario, assumption));
-        let served: BTreeSet<_> =
-            simulated_scenario.spec.groups.iter().flat_map(|group| [Some(group.app), group.via]).flatten().collect();
+        let served: BTreeSet<_> = simulated_scenario
+            .spec
+            .groups
+            .iter()
+            .flat_map(|group| [Some(group.app), group.via])
+            .flatten()
+            .collect_set();
         let coverage = Coverage { workloads: simulated_scenario.spec.apps.iter().count(), with_clients: served.len() };
         Ok(Caveats { gaps: simulated_scenario.gaps.clone(), assumptions, coverage, strict: simulated_scenario.strict })
     }
@@ -272,7 +277,7 @@ impl SensitivityRun {
             }
         };
         let at_risk = outcome.requests.by_app.iter().filter(|(_, share)| share.lost > 0 || share.exposed_s > 0.0);
-        let mut affected: BTreeSet<&str> = at_risk.map(|(name, _)| name.as_str()).collect();
+        let mut affected: BTreeSet<&str> = at_risk.map(|(name, _)| name.as_str()).collect_set();
         let is_per_workload = !matches!(
             assumed.topic,
             AssumptionTopic::Strategy | AssumptionTopic::NodeCount | AssumptionTopic::NodeSize

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::{CollectBTreeMap, Span};
+use crate::base::{CollectBTreeMap, CollectBTreeSet, Span};
 use crate::config::{Table, Value, ValueKind};
 use crate::engine::Dist;
 use crate::prove::minimize::edit;
@@ -159,7 +159,7 @@ fn modify_tables_with_assumptions(
     topics.iter().flat_map(|topic| assumed(*topic)).next()?;
     let (mut root, mut changed) = (plan.table.clone(), BTreeSet::new());
     for &topic in topics {
-        let names: BTreeSet<&String> = assumed(topic).flat_map(|entry| &entry.applies_to).collect();
+        let names: BTreeSet<&String> = assumed(topic).flat_map(|entry| &entry.applies_to).collect_set();
         for (name, table) in topic.applicable_tables(&mut root) {
             if names.contains(&name) && change(topic, &name, table) {
                 changed.insert(name);

@@ -147,7 +147,7 @@ fn all_versions(trace: &Trace) -> Vec<Version> {
         Some(version)
     });
     let mut all: Vec<Version> = trace.versions.iter().copied().chain(registered).collect();
-    all.sort_unstable();
+    all.dyn_sort();
     all.dedup();
     all
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use toml_edit::{DocumentMut, InlineTable, Item, TableLike, Value};
 
+use crate::base::CollectBTreeSet;
 use crate::import::Imported;
 use crate::prove::advise::Advice;
 use crate::scenario;
@@ -17,7 +18,7 @@ pub fn of_file(original: &str, advice: &Advice) -> String {
 /// Applies the suggested fixes to an imported scenario, like [`of_file`]. A changed line loses the comment that says
 /// where its value was read.
 pub fn of_import(imported: &Imported, advice: &Advice) -> String {
-    let unchanged: BTreeSet<&str> = imported.scenario.lines().collect();
+    let unchanged: BTreeSet<&str> = imported.scenario.lines().collect_set();
     let line = |line: &str| match line.split_once("  # ").filter(|_| !unchanged.contains(line)) {
         Some((assignment, _)) => format!("{assignment}\n"),
         None => format!("{line}\n"),

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::{Id, Time};
+use crate::base::{DynSort, Id, Time};
 use crate::observe::trace::Trace;
 use crate::world::ids::{AppId, GroupId, PodId};
 use crate::world::messages::fact::{Fact, Loss};
@@ -177,7 +177,7 @@ pub(crate) fn at_risk_intervals(trace: &Trace) -> Vec<(f64, f64)> {
         }
     }
     spans.extend(open.into_values().map(|from| (from, trace.end.max(from))));
-    spans.sort_unstable();
+    spans.dyn_sort();
     let mut merged: Vec<(Time, Time)> = Vec::new();
     for (from, to) in spans {
         match merged.last_mut() {

@@ -284,9 +284,9 @@ impl<'a> ReadyPodCounts<'a> {
 
     fn flush(&mut self, at: f64, changes: &mut Vec<Json>) {
         let (mut nodes, mut apps) = std::mem::take(&mut self.changed);
-        nodes.sort_unstable();
+        nodes.dyn_sort();
         nodes.dedup();
-        apps.sort_unstable();
+        apps.dyn_sort();
         apps.dedup();
         let on = nodes.into_iter().map(|node| json!([at, "count", node.0, self.ready_by_node.get(&node)]));
         changes.extend(on);

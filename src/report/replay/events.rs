@@ -6,7 +6,7 @@ use serde_json::{Value as Json, json};
 
 use super::super::safe::escaped;
 use super::changes::round_to_microseconds;
-use crate::base::CollectBTreeMap;
+use crate::base::{CollectBTreeMap, CollectBTreeSet};
 use crate::observe::tell;
 use crate::observe::trace::{Record, Trace};
 use crate::world::ids::NodeId;
@@ -169,7 +169,7 @@ fn select_records_to_list(
     include_pods: bool,
     causal_chains: &BTreeMap<usize, Vec<usize>>,
 ) -> BTreeSet<usize> {
-    let mut wanted: BTreeSet<usize> = causal_chains.values().flatten().copied().collect();
+    let mut wanted: BTreeSet<usize> = causal_chains.values().flatten().copied().collect_set();
     wanted.retain(|record| has_description[*record]);
     let mut by_kind: BTreeMap<ReplayEventCategory, Vec<usize>> = BTreeMap::new();
     for (place, record) in trace.records.iter().enumerate().filter(|(place, _)| has_description[*place]) {

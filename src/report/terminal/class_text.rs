@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::DynSort;
+use crate::base::{CollectBTreeSet, DynSort};
 use crate::lab::{Progress, State, StudentProgressRow, builtin};
 use crate::report::layout::look::Look;
 use crate::report::layout::page::{Page, Tone};
@@ -53,7 +53,7 @@ struct LabColumn<'a> {
 /// custom labs under the headings A, B and so on.
 fn table_columns(rows: &[StudentProgressRow]) -> Vec<LabColumn<'_>> {
     let custom: BTreeSet<&str> =
-        rows.iter().filter(|row| row.progress.lab.is_none()).filter_map(|row| row.name.as_deref()).collect();
+        rows.iter().filter(|row| row.progress.lab.is_none()).filter_map(|row| row.name.as_deref()).collect_set();
     let shows_builtin = custom.is_empty() || rows.iter().any(|row| row.progress.lab.is_some());
     let builtin = builtin::all_labs().iter().filter(|_| shows_builtin);
     let letters = ('A'..='Z').cycle().enumerate().map(|(index, letter)| letter.to_string().repeat(index / 26 + 1));

@@ -11,6 +11,7 @@ use super::load::{MUTUALLY_EXCLUSIVE_KEY_GROUPS, ScenarioSources, validate_and_b
 use super::settings::presets;
 use super::upgrade::strategy;
 use super::{Refused, Scenario, cloud, infrastructure, more_load, variant};
+use crate::base::CollectBTreeSet;
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Override, Place, Problem, SourceId, Sources, Table, Value, ValueKind, code};
 use crate::strategy::runbook::RUNBOOK_COMMANDS_SETTING_KEY;
@@ -163,7 +164,7 @@ fn build_unvalidated_variant(
     let before = strategy_key_locations(&root);
     let selected = chosen.iter().find_map(|level| level.strategy.as_deref());
     apply_selected_strategy(base, &mut root, selected, sources, &problems);
-    let warned: BTreeSet<Place> = problems.sorted().iter().map(|problem| problem.place).collect();
+    let warned: BTreeSet<Place> = problems.sorted().iter().map(|problem| problem.place).collect_set();
     let after = strategy_key_locations(&root);
     let (ignored, places): (Vec<String>, Vec<Place>) =
         before.into_iter().filter(|(path, place)| !after.contains_key(path) && warned.contains(place)).unzip();
@@ -242,7 +243,7 @@ fn unknown_setting_error(message: String, place: Place) -> Problem {
 /// Reports the request's settings that no variant uses.
 fn reject_unused_settings(variants: &[UnvalidatedVariant], request_start: SourceId) {
     let used: BTreeSet<String> =
-        variants.iter().flat_map(|draft| strategy_key_locations(&draft.root).into_keys()).collect();
+        variants.iter().flat_map(|draft| strategy_key_locations(&draft.root).into_keys()).collect_set();
     for draft in variants {
         for (path, place) in draft.description.ignored.iter().zip(&draft.ignored_key_locations) {
             if matches!(place, Place::At(source, _) if *source > request_start) && !used.contains(path) {

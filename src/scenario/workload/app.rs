@@ -9,7 +9,7 @@ use super::network::{CNI_PROXY_ADDON_NAME, ParsedWorkloadNetwork};
 use super::pdb::{self, ParsedPdb};
 use super::rollout_records::{DAEMON_SET_ROLLOUT_TABLE, DEPLOYMENT_ROLLOUT_TABLE, STATEFUL_SET_ROLLOUT_TABLE};
 use super::service_balancer_records::{GENERIC_LB_PRESET_TABLE, SERVICE_LOAD_BALANCER_PRESETS};
-use crate::base::{Id, Rate};
+use crate::base::{DynSort, Id, Rate};
 use crate::config::printed::printed_key;
 use crate::config::quantity::is_label;
 use crate::config::{Item, Key, Place, Problem, Reader, ValueKind, Values, code};
@@ -231,7 +231,7 @@ fn read_eligible_pools(
     };
     let mut found: Vec<PoolId> =
         values.names("pool").iter().zip(&items).filter_map(find).map(PoolId::from_index).collect();
-    found.sort();
+    found.dyn_sort();
     found
 }
 

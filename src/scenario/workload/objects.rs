@@ -94,7 +94,7 @@ impl Scenario {
             .apps
             .entries()
             .filter_map(|(id, app)| Some((app.name.clone(), self.workload_source_location(id)?)))
-            .collect()
+            .collect_map()
     }
 
     /// The Kubernetes object that a workload stands for.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value as Json, json};
 
 use super::app::ParsedApp;
-use crate::base::{Id, Span};
+use crate::base::{CollectBTreeMap, DynSort, Id, Span};
 use crate::config::printed::printed_key;
 use crate::config::{Diagnostics, Item, Place, Problem, Reader, Values, code};
 use crate::scenario::context::{ReadContext, toml_string_literal};
@@ -68,7 +68,7 @@ pub(crate) fn read_operator_settings<'a>(
     let Some(mut reader) = app.optional("operator").table() else { return keys };
     let entries = reader.optional("fields").entries();
     let entries = entries.iter().filter_map(|(key, item)| Some((key.name.clone(), item.string()?.to_owned())));
-    let fields: BTreeMap<String, String> = entries.collect();
+    let fields: BTreeMap<String, String> = entries.collect_map();
     keys.pdb_place = reader.place_of("pdb");
     let own = TableValues::read_rejecting_unknown_keys(&OPERATOR_TABLE, reader);
     ctx.resolved_toml.write_table(&format!("[{header}.operator]"), &own.to_toml_lines());
@@ -98,7 +98,7 @@ fn resolve_workload_names(problems: &Diagnostics, list: &Item<'_>, apps: &[Parse
     let known = apps.iter().map(|app| app.spec.name.as_str());
     let id = |item: &Item<'_>| find_name_index_or_report(problems, item, item.string()?, "workload", known.clone());
     let mut ids: Vec<AppId> = list.items().iter().filter_map(id).map(AppId::from_index).collect();
-    ids.sort_unstable();
+    ids.dyn_sort();
     ids.dedup();
     ids
 }

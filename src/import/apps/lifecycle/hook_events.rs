@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::hooks::analyze_pre_stop_hook;
+use crate::base::CollectBTreeSet;
 use crate::import::apps::{App, WorkloadKind, parse_timestamp_to_unix_seconds};
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
@@ -59,7 +60,7 @@ impl<'a> PreStopHookEvents<'a> {
         let stops: Vec<&ContainerStopEvent<'a>> =
             self.stops_by_namespace.get(app.object.namespace)?.iter().filter(concerns).collect();
         let latest = stops.iter().filter(|stop| stop.failed).max_by_key(|stop| stop.unix_seconds)?;
-        let failed: BTreeSet<&str> = stops.iter().filter(|stop| stop.failed).map(|stop| stop.pod).collect();
+        let failed: BTreeSet<&str> = stops.iter().filter(|stop| stop.failed).map(|stop| stop.pod).collect_set();
         let succeeded: Vec<&&ContainerStopEvent<'_>> = stops.iter().filter(|stop| !failed.contains(stop.pod)).collect();
         let works =
             succeeded.len() > failed.len() && succeeded.iter().any(|stop| stop.unix_seconds > latest.unix_seconds);

@@ -1,5 +1,6 @@
 //! Imports a workload's probes, and measures its start-up time from its live pods.
 
+use crate::base::DynSort;
 use crate::import::apps::{App, parse_timestamp_to_unix_seconds};
 use crate::import::objects::Object;
 use crate::import::output::gaps::{Gap, UnsimulatedPart};
@@ -158,7 +159,7 @@ fn estimate_start_up_from_pods(
     let mut samples: Vec<(u64, Location)> =
         pods.iter().filter(|pod| !pod_lacks_readiness_and_startup_probes(pod)).filter_map(seconds_to_ready).collect();
     samples.retain(|(time, _)| *time <= MAX_START_UP_SAMPLE_SECONDS + allowed);
-    samples.sort();
+    samples.dyn_sort();
     let (time, spot) = *samples.get(samples.len() / 2)?;
     // The container began to serve within one period before the first of the successes that made it Ready.
     // Timestamps have whole seconds, so a time of 0 means less than 1 s.

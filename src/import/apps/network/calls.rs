@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::client_exemptions;
 use super::services::Service;
-use crate::base::CollectBTreeMap;
+use crate::base::{CollectBTreeMap, CollectBTreeSet};
 use crate::import::apps::App;
 use crate::import::apps::scheduling::live;
 use crate::import::objects::lookup::ObjectIndex;
@@ -51,7 +51,7 @@ pub(crate) fn find_caller_callee_pairs(
 fn service_names_in_text<'t>(text: &'t str, namespace: &'t str) -> impl Iterator<Item = (&'t str, &'t str)> {
     let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '-');
     let qualified = words.clone().skip(1).zip(words.clone());
-    let hosts: BTreeSet<_> = words.map(|name| (namespace, name)).chain(qualified).collect();
+    let hosts: BTreeSet<_> = words.map(|name| (namespace, name)).chain(qualified).collect_set();
     hosts.into_iter()
 }
 

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::placement;
-use crate::base::CollectBTreeMap;
+use crate::base::{CollectBTreeMap, CollectBTreeSet};
 use crate::config::selector::{HOSTNAME_LABEL, LabelRequirement, Operator, Selector, ZONE_LABEL};
 use crate::import::apps::label_index::WorkloadLabelIndex;
 use crate::import::apps::scheduling::inventory::NodeInventory;
@@ -195,7 +195,7 @@ impl<'a> AffinityResolver<'_, 'a> {
         let Some(selector) = term_yaml.field("labelSelector").map(Selector::from_label_selector) else {
             return Vec::new();
         };
-        let mut names: BTreeSet<&str> = term_yaml.items_at("namespaces").filter_map(YamlRef::text).collect();
+        let mut names: BTreeSet<&str> = term_yaml.items_at("namespaces").filter_map(YamlRef::text).collect_set();
         match term_yaml.field("namespaceSelector").map(Selector::from_label_selector) {
             Some(wanted) => {
                 names.extend(self.namespaces.iter().filter(|(_, labels)| wanted.fits(labels)).map(|(name, _)| name));
@@ -280,7 +280,7 @@ fn add_shared_host_ports(apps: &mut [App<'_>]) {
             let number = at.u64_at(field).filter(|number| *number > 0)?;
             Some((format!("{number}/{}", at.text_at("protocol").unwrap_or("TCP")), at.location()))
         };
-        app.containers().flat_map(|container| container.items_at("ports")).filter_map(port).collect()
+        app.containers().flat_map(|container| container.items_at("ports")).filter_map(port).collect_map()
     };
     let mut users: BTreeMap<String, usize> = BTreeMap::new();
     apps.iter().flat_map(|app| ports_of(app).into_keys()).for_each(|port| *users.entry(port).or_default() += 1);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::base::Version;
+use crate::base::{CollectBTreeMap, CollectBTreeSet, Version};
 use crate::config::printed::printed_key;
 use crate::config::selector::{HOSTNAME_LABEL, Selector, ZONE_LABEL};
 use crate::config::taint::{CONTROL_PLANE_TAINT_KEY, Taint, Toleration};
@@ -41,7 +41,7 @@ impl NodeInventory {
     pub(crate) fn from_cluster(cluster: &Cluster, apps: &[App<'_>], version: Version) -> NodeInventory {
         let control_plane = || cluster.control_plane_nodes.iter().take(MAX_CONTROL_PLANE_NODES);
         let nodes = || control_plane().chain(cluster.pools.iter().flat_map(|pool| &pool.nodes));
-        let mut taints: BTreeSet<Taint> = nodes().flat_map(|node| &node.taints).cloned().collect();
+        let mut taints: BTreeSet<Taint> = nodes().flat_map(|node| &node.taints).cloned().collect_set();
         taints.extend(cluster.pools.iter().flat_map(|pool| &pool.taints).cloned());
         if cluster.control_plane_nodes.is_empty()
             && cluster.control_plane.as_ref().is_some_and(|it| it.allocatable.is_none())
@@ -164,7 +164,7 @@ impl NodeInventory {
     /// Formats the labels that pass `is_wanted` and that some workload refers to as a TOML inline table.
     fn used_labels_to_inline_toml(&self, labels: &Labels, is_wanted: impl Fn(&str, &str) -> bool) -> Option<String> {
         let used = labels.iter().filter(|(key, value)| self.used_keys.contains(key) && is_wanted(key, value));
-        let unique: std::collections::BTreeMap<&String, &String> = used.map(|(key, value)| (key, value)).collect();
+        let unique: std::collections::BTreeMap<&String, &String> = used.map(|(key, value)| (key, value)).collect_map();
         let pairs: Vec<String> =
             unique.iter().map(|(key, value)| format!("{} = {}", printed_key(key), toml_string(value))).collect();
         (!pairs.is_empty()).then(|| format!("{{ {} }}", pairs.join(", ")))

@@ -1,7 +1,6 @@
 //! Persistent volumes, and the nodes to which they restrict a workload's pods.
 
-use std::collections::BTreeSet;
-
+use crate::base::CollectBTreeSet;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
@@ -153,7 +152,7 @@ fn placement_of_bound_volume(volume: &Object<'_>, is_shared: bool) -> VolumePlac
 fn all_nodes_in_one_zone(lookup: &ObjectIndex<'_>) -> bool {
     let zone =
         |node: Object<'_>| node.labels().iter().find(|(key, _)| is_zone_label(key)).map(|(_, zone)| zone.to_string());
-    lookup.all_of_kind("Node").map(zone).collect::<BTreeSet<_>>().len() == 1
+    lookup.all_of_kind("Node").map(zone).collect_set().len() == 1
 }
 
 fn is_zone_label(key: &str) -> bool {

@@ -1,6 +1,7 @@
 //! Reads `google_container_cluster` and `google_container_node_pool`.
 
 use super::{NodePoolReader, PoolSize, Resource};
+use crate::base::DynSort;
 use crate::import::cluster::subnets::{AddressRange, AddressesPerNode, NodeGroupSubnet};
 use crate::import::cluster::upgrade_tools::toml_duration;
 use crate::import::cluster::{Cluster, NodePool, UpgradeTool};
@@ -39,7 +40,7 @@ pub(super) fn read_node_pool(reader: &mut NodePoolReader<'_>, resource: Resource
     pool.set_instance_type(resource.attribute("node_config.machine_type"));
     pool.labels = Some(resource.labels_with_pool_label("node_config.labels", "cloud.google.com/gke-nodepool", group));
     pool.taints = [resource.taints("node_config.taint"), resource.taints("node_config.effective_taints")].concat();
-    pool.taints.sort_unstable();
+    pool.taints.dyn_sort();
     pool.taints.dedup();
     if resource.is_true_at("node_config.spot") || resource.is_true_at("node_config.preemptible") {
         pool.unsupported_fields.push(resource.unsupported_spot_field());

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::base::CollectBTreeSet;
 use crate::import::sources::read::Files;
 use crate::import::syntax::parse::parse_manifest_file;
 use crate::import::syntax::tree::{Document, YamlNode, YamlRef, YamlValue};
@@ -101,7 +102,7 @@ pub(super) fn workload_owner_kinds(documents: &[Document]) -> BTreeSet<String> {
         |object: &YamlRef<'_>| object.text_at("kind") == Some("Pod") || matches!(api_group(*object), "apps" | "policy");
     let objects = documents.iter().map(|document| root_yaml_ref(&document.node)).filter(is_owned_kind);
     let owners = objects.flat_map(|object| object.items_at("metadata.ownerReferences"));
-    owners.filter_map(|owner| Some(format!("{}.{}", owner.text_at("kind")?, api_group(owner)))).collect()
+    owners.filter_map(|owner| Some(format!("{}.{}", owner.text_at("kind")?, api_group(owner)))).collect_set()
 }
 
 #[cfg(test)]

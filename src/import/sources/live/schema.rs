@@ -1,5 +1,6 @@
 //! Finds the custom kinds whose OpenAPI schema shows that they cannot run pods.
 
+use crate::base::CollectBTreeSet;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
@@ -27,7 +28,7 @@ pub(super) fn kinds_without_pods(openapi: &[u8]) -> BTreeSet<String> {
             *may_have_pods.entry(format!("{kind}.{group}")).or_default() |= schema_may_declare_pods(schema);
         }
     }
-    may_have_pods.into_iter().filter(|(_, may)| !may).map(|(kind, _)| kind).collect()
+    may_have_pods.into_iter().filter(|(_, may)| !may).map(|(kind, _)| kind).collect_set()
 }
 
 /// Whether a kind's schema could declare pods. An object or `spec` without listed fields is free-form, so it might

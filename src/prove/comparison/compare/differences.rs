@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 use super::row::VariantRuns;
-use crate::base::CollectBTreeMap;
+use crate::base::{CollectBTreeMap, CollectBTreeSet, DynSort};
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Sources, Table, Value, ValueKind, parse};
 use crate::scenario::{self, Scenario};
@@ -67,7 +67,7 @@ pub(super) fn unintended_differences(variants: &[VariantRuns<'_>]) -> Vec<Settin
 /// Each variant's value of every setting whose default differs.
 fn differing_defaults(variants: &[VariantRuns<'_>]) -> BTreeMap<String, Vec<Option<String>>> {
     let plans = || variants.iter().map(|it| &it.variant.plan);
-    if plans().map(|plan| plan.strategy.name()).collect::<BTreeSet<_>>().len() < 2 {
+    if plans().map(|plan| plan.strategy.name()).collect_set().len() < 2 {
         return BTreeMap::new();
     }
     // For each setting path: the distinct values that variants get by default, and the distinct values overall.
@@ -183,7 +183,7 @@ fn describe_difference(kind: DifferenceKind, variants: &[VariantRuns<'_>], value
         owners.entry(value).or_default().insert(if is_uniform { strategy } else { &it.variant.name });
     }
     let mut parts: Vec<(Vec<&str>, &str)> = owners.into_iter().map(|(value, of)| (Vec::from_iter(of), value)).collect();
-    parts.sort_unstable();
+    parts.dyn_sort();
     let part = |(owners, value): &(Vec<&str>, &str)| match kind {
         DifferenceKind::Default => format!("{value} with {}", owners.join(", ")),
         DifferenceKind::Ignored => format!("ignored by {}", owners.join(", ")),

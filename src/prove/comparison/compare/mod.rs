@@ -15,7 +15,7 @@ use self::row::VariantRuns;
 pub use self::row::{FinalState, Row, Spread};
 use super::drawn::Drawn;
 use super::ranking::{self, Difference, NoWinner, Tie};
-use crate::base::DynSort;
+use crate::base::{CollectBTreeSet, DynSort};
 use crate::prove::assess::risk::FailureRate;
 use crate::prove::explore::alike::Part;
 use crate::prove::explore::search::ENUMERATED_SEED;
@@ -172,7 +172,7 @@ pub fn compare_risks(
     let (review, variants) = &review_variant_assumptions(variants, work.stop)?;
     let mut runner = BatchRunner::new(work)?;
     let all_runs = simulate_variants_on_seeds(variants, &Vec::from_iter(1..=seeds), &mut runner)?;
-    let fired: BTreeSet<&str> = all_runs.iter().flatten().flat_map(|run| &run.fired).map(String::as_str).collect();
+    let fired: BTreeSet<&str> = all_runs.iter().flatten().flat_map(|run| &run.fired).map(String::as_str).collect_set();
     let any_upgrades = variants.iter().any(|variant| changes_kubernetes_version(&variant.plan));
     let undescribed = Cell::default();
     let runs_of = |(index, (variant, runs))| VariantRuns {

@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 use serde::Serialize;
 
 use super::{Variant, VariantRisk};
-use crate::base::{CollectBTreeMap, DynSort, Ratio};
+use crate::base::{CollectBTreeMap, CollectBTreeSet, DynSort, Ratio};
 use crate::prove::comparison::drawn::{Drawn, Ending, to_seconds};
 use crate::prove::comparison::sweep::Sweep;
 use crate::prove::explain;
@@ -226,7 +226,7 @@ impl VariantRuns<'_> {
         let mut missed = Vec::new();
         for run in self.runs {
             let late = run.late.iter().filter(|fault| self.faults_fired_in_any_variant.contains(fault.as_str()));
-            missed.extend(run.unfired.iter().chain(late).cloned().collect::<BTreeSet<String>>());
+            missed.extend(run.unfired.iter().chain(late).cloned().collect_set());
         }
         sum_by_key(missed.into_iter().map(|fault| (fault, 1)))
     }
@@ -267,7 +267,7 @@ impl VariantRuns<'_> {
         let Some(seed) = self.first_seed_where(|run| !run.is_completed()) else { return Ok(None) };
         let outcome = self.rerun(seed, false, stop)?.outcome;
         let pools = self.variant.plan.spec.pools.iter();
-        let untouched: BTreeSet<&String> = pools.filter(|pool| !pool.upgrade).map(|pool| &pool.name).collect();
+        let untouched: BTreeSet<&String> = pools.filter(|pool| !pool.upgrade).map(|pool| &pool.name).collect_set();
         let is_upgraded = |count: &NodeCount| count.pool.as_ref().is_none_or(|pool| !untouched.contains(pool));
         Ok(Some(FinalState {
             seed,
@@ -313,7 +313,7 @@ fn sum_by_key<K: Ord>(items: impl Iterator<Item = (K, u64)>) -> BTreeMap<K, u64>
 
 fn sorted(values: impl Iterator<Item = u64>) -> Vec<u64> {
     let mut ascending: Vec<u64> = values.collect();
-    ascending.sort_unstable();
+    ascending.dyn_sort();
     ascending
 }
 

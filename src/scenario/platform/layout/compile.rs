@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::nodes::{Labels, ParsedNode, ParsedNodeGroup};
 use super::pods::{ParsedPodPlacement, ParsedTopologyTerm};
-use crate::base::{DynSort, Id};
+use crate::base::{CollectBTreeSet, DynSort, Id};
 use crate::config::selector::{HOSTNAME_LABEL, NODE_NAME_FIELD, Selector, ZONE_LABEL};
 use crate::config::taint::{CONTROL_PLANE_TAINT_KEY, Taint, Toleration};
 use crate::config::{Diagnostics, Problem, code};
@@ -96,12 +96,12 @@ struct LayoutCompiler<'k> {
 impl<'k> LayoutCompiler<'k> {
     fn new(keys: &'k ParsedLayout<'k>, spec: &'k Spec, problems: &'k Diagnostics) -> LayoutCompiler<'k> {
         let nodes = keys.node_groups().flat_map(|(_, group)| &group.nodes);
-        let zones: BTreeSet<&str> = nodes.filter_map(|node| node.zone.as_deref()).collect();
+        let zones: BTreeSet<&str> = nodes.filter_map(|node| node.zone.as_deref()).collect_set();
         let topologies =
             keys.apps.iter().flat_map(|app| app.affinity_and_spread_terms()).map(|term| term.topology.as_str());
-        let topologies: BTreeSet<&str> = topologies.filter(|key| *key != HOSTNAME_LABEL).collect();
+        let topologies: BTreeSet<&str> = topologies.filter(|key| *key != HOSTNAME_LABEL).collect_set();
         let classes: BTreeSet<SelectorsAndTolerations<'k>> =
-            keys.apps.iter().map(|app| selectors_and_tolerations(app)).collect();
+            keys.apps.iter().map(|app| selectors_and_tolerations(app)).collect_set();
         LayoutCompiler {
             spec,
             problems,
@@ -220,7 +220,7 @@ impl<'k> LayoutCompiler<'k> {
         let declared: Vec<PodRules> = apps.iter().map(|app| app.rules.clone()).collect();
         for (id, rules) in self.spec.apps.ids().zip(declared) {
             let users = placements[id.index()].host_ports.iter().flat_map(|port| &by_port[port.as_str()]);
-            apps[id.index()].rules.port_conflicts = users.copied().collect::<BTreeSet<_>>().into_iter().collect();
+            apps[id.index()].rules.port_conflicts = users.copied().collect_set().into_iter().collect();
             for term in &rules.anti_affinity {
                 for other in term.apps.iter().filter(|other| **other != id) {
                     apps[other.index()].rules.anti_affinity.push(AffinityTerm { apps: vec![id], key: term.key });
@@ -241,7 +241,7 @@ impl<'k> LayoutCompiler<'k> {
         let term = |term: &ParsedTopologyTerm| {
             let apps = term.apps.iter().filter_map(|app| app.resolve(app_ids_by_name, "workload", self.problems));
             let label = self.topologies.iter().position(|(key, _)| *key == term.topology);
-            let apps = apps.collect::<BTreeSet<_>>().into_iter().collect();
+            let apps = apps.collect_set().into_iter().collect();
             AffinityTerm { apps, key: label.map_or(TopologyKey::Host, TopologyKey::Label) }
         };
         let spreads = placement.spreads.iter().map(|spread| {

@@ -9,7 +9,7 @@ use super::group::InstanceGroupUpdate;
 use super::instance_update::{RollingUpdateError, SelectedInstance};
 use super::replacement::ReplacementNodeTracker;
 use super::settings::{GroupRoles, Settings};
-use crate::base::{Span, Time};
+use crate::base::{DynSort, Span, Time};
 use crate::strategy::actor::{Actor, NotYet, Orders, Poll, Wait};
 use crate::strategy::checks::validation::InstanceGroupKey;
 use crate::strategy::turn::{OrderNumbers, Turn};
@@ -276,7 +276,7 @@ fn groups_to_update(
     keys.retain(|(_, name, key)| {
         is_group_selected(*key, roles, cluster_view) && (asked.is_empty() || asked.contains(name))
     });
-    keys.sort();
+    keys.dyn_sort();
     Ok(keys
         .into_iter()
         .filter_map(|(_, name, key)| build_group_update_if_needed(key, name, roll.settings_of(key), cluster_view))

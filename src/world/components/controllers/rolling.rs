@@ -2,6 +2,7 @@
 //!
 //! Source: `pkg/controller/deployment/rolling.go`, `util/deployment_util.go`.
 
+use crate::base::DynSort;
 use crate::world::spec::RolloutSpec;
 
 /// The desired and available replica counts of one ReplicaSet.
@@ -87,7 +88,7 @@ pub(super) fn scale_proportionally(sizes: &[u32], previous_total: u32, allowed_t
     let grows = left > 0;
     // Among ReplicaSets of equal size, newer ones (later in the list) come first when scaling up, older ones when
     // scaling down.
-    order.sort_by_key(|i| (std::cmp::Reverse(sizes[*i]), if grows { sizes.len() - i } else { *i }));
+    order.dyn_sort_by_key(|i| (std::cmp::Reverse(sizes[*i]), if grows { sizes.len() - i } else { *i }));
     let mut targets: Vec<i64> = sizes.iter().map(|part| i64::from(*part)).collect();
     for i in &order {
         let size = i64::from(sizes[*i]);

@@ -7,7 +7,7 @@
 
 use super::cache::SchedulerCache;
 use super::cached_node::{CachedNode, StaticNodeInfo, insufficient_resource};
-use crate::base::{Id, IdVec, Time};
+use crate::base::{DynSort, Id, IdVec, Time};
 use crate::world::ids::{BudgetId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::purpose::Purpose;
@@ -86,7 +86,8 @@ fn select_victims(
         (less && cache.node_of(*pod) == Some(node)).then_some((*pod, object))
     };
     let mut lesser: PodList = ctx.store.pods_on(node).iter().filter_map(known).collect();
-    lesser.sort_by_key(|(pod, object)| (std::cmp::Reverse(ctx.spec.apps[object.app].priority), object.created, *pod));
+    lesser
+        .dyn_sort_by_key(|(pod, object)| (std::cmp::Reverse(ctx.spec.apps[object.app].priority), object.created, *pod));
     lesser.iter().for_each(|(_, object)| subtract_resource_requests(&mut record, &ctx.spec.apps[object.app]));
     if lesser.is_empty() || insufficient_resource(preemptor, &record, node_info).is_some() {
         return None;
