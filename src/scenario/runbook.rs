@@ -5,7 +5,6 @@ use std::sync::Arc;
 use super::context::{toml_key, toml_string};
 use super::upgrade::fault::{self, FaultTargetCluster};
 use super::upgrade::strategy;
-use crate::config::printed::printed_value;
 use crate::config::{
     Diagnostics, Override, Place, Problem, Reader, SourceId, Sources, Table, TextSpan, Value, ValueKind, code,
 };
@@ -35,7 +34,9 @@ impl RunbookFile {
     }
 
     /// The runbook as `--set` arguments.
+    #[cfg(feature = "cli")]
     pub(crate) fn to_set_arguments(&self) -> [String; 2] {
+        use crate::config::printed::printed_value;
         self.strategy_table_entries().map(|(key, value)| format!("strategy.{key}={}", printed_value(&value)))
     }
 

@@ -56,12 +56,14 @@ fn strip_directory_and_extension(name: &str) -> &str {
 }
 
 /// The built-in runbooks: the files in `scenarios/runbooks/`, by their names without `.sh`.
-pub(crate) static BUILTIN_RUNBOOKS: [Shipped; 2] = [
+#[cfg(feature = "cli")]
+static BUILTIN_RUNBOOKS: [Shipped; 2] = [
     Shipped { name: "book-ch18", text: include_str!("../../scenarios/runbooks/book-ch18.sh") },
     Shipped { name: "kubeadm", text: include_str!("../../scenarios/runbooks/kubeadm.sh") },
 ];
 
 /// Looks up a built-in runbook by its name or its path in the repository.
+#[cfg(feature = "cli")]
 pub(crate) fn find_runbook(name: &str) -> Option<&'static Shipped> {
     let name = name.strip_prefix("scenarios/runbooks/").and_then(|file| file.strip_suffix(".sh")).unwrap_or(name);
     BUILTIN_RUNBOOKS.iter().find(|runbook| runbook.name == name)

@@ -111,9 +111,12 @@ fn measurements_with_tripled_times_fail_the_fidelity_check_in_every_experiment()
         for line in &mut late {
             line.result.iter_mut().for_each(|(key, value)| triple_measured_durations(value, key));
         }
-        let late = compare_with_measurements(late, 10 * SEEDS_PER_CONFIGURATION, 0);
-        let off = all_metrics(&late).filter(|row| row.verdict == Verdict::Off).count();
-        assert!(!late.fits && off > 0, "{name}: {off} rows refused");
+        let is_rejected = |seeds| {
+            let report = compare_with_measurements(late.clone(), seeds, 0);
+            !report.fits && all_metrics(&report).any(|row| row.verdict == Verdict::Off)
+        };
+        // An experiment with few repetitions needs more seeds to reach a small enough p-value.
+        assert!(is_rejected(SEEDS_PER_CONFIGURATION) || is_rejected(10 * SEEDS_PER_CONFIGURATION), "{name}");
     }
 }
 

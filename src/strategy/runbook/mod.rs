@@ -13,7 +13,9 @@ use std::sync::Arc;
 
 pub(crate) use cluster::WorkloadName;
 pub use run::RunbookRun;
-pub(crate) use syntax::{FaultCommand, MAX_RUNBOOK_BYTES, Runbook, Step, statement_ranges};
+#[cfg(feature = "cli")]
+pub(crate) use syntax::MAX_RUNBOOK_BYTES;
+pub(crate) use syntax::{FaultCommand, Runbook, Step, statement_ranges};
 
 use super::entry::{StrategyEntry, Target};
 use super::machinery::setting;

@@ -43,7 +43,7 @@ struct RandomWorkload {
 }
 
 impl RandomWorkload {
-    /// Whether many of the workload's requests are simulated individually, which makes a run about 24 times as slow.
+    /// Whether many of the workload's requests are simulated individually, which makes a run much slower.
     fn is_slow_to_simulate(&self) -> bool {
         let felt =
             self.settings.iter().any(|line| LOAD_DEPENDENT_SETTINGS.iter().any(|manner| line.starts_with(manner)));
@@ -160,10 +160,14 @@ const PDB_RULES: &[&str] = &[
     "{ max_unavailable = \"50%\", unhealthy_pod_eviction = \"AlwaysAllow\" }",
 ];
 
+/// The request rate of a client group that picks no other. It is low because per-request mode simulates every request
+/// of several hours.
+const USUAL_RPS: u32 = 2;
+
 const CLIENT_SETTINGS: &[&[&str]] = &[
     &["connections = \"kept-alive\"", "connections = \"stream\"", "connections = \"new\""],
     &["pool_size = 1", "streams = 3", "pool = \"last-used\""],
-    &["rps = 0", "rps = 0.3", "rps = 60"],
+    &["rps = 0", "rps = 0.3", "rps = 20"],
     &["arrivals = \"constant\""],
     &["timeout = \"200ms\"", "timeout = \"30s\""],
     &["retries = 1", "retries = 3"],
@@ -172,7 +176,7 @@ const CLIENT_SETTINGS: &[&[&str]] = &[
     &["idempotent = false"],
     &["mode = \"per-request\""],
     &["wave = { period = \"10m\", amplitude = 0.9 }"],
-    &["steps = [{ at = \"2m\", rps = 0 }, { at = \"10m\", rps = 25 }]"],
+    &["steps = [{ at = \"2m\", rps = 0 }, { at = \"10m\", rps = 5 }]"],
 ];
 
 const FAULT_KINDS: &[&str] = &[
@@ -586,6 +590,9 @@ impl RandomScenario {
             for line in group.settings.iter().filter(|line| !self.forces_per_request_mode || !line.starts_with("mode"))
             {
                 let _ = writeln!(text, "{line}");
+            }
+            if !group.settings.iter().any(|line| line.starts_with("rps")) {
+                let _ = writeln!(text, "rps = {USUAL_RPS}");
             }
             if self.forces_per_request_mode {
                 text.push_str("mode = \"per-request\"\n");
