@@ -280,7 +280,8 @@ mod tests {
     use crate::config::printed::printed;
     use crate::config::{parse, render};
 
-    const TEST_SCENARIO_TOML: &str = "[cluster]\nversion = \"1.14.10\"\n[[node_pool]]\nname = \"masters\"\ncount = 3\n[[node_pool]]\nname = \
+    const TEST_SCENARIO_TOML: &str = "[cluster]\nversion = \"1.14.10\"\n\
+        [[node_pool]]\nname = \"masters\"\ncount = 3\n[[node_pool]]\nname = \
                         \"workers\"\ncount = 6\n[app.web]\nreplicas = 3\npdb = { max_unavailable = 1 }\n";
     const MUTUALLY_EXCLUSIVE_KEY_GROUPS: &[&[&str]] =
         &[&["pdb.min_available", "pdb.max_unavailable"], &["fixed", "lognormal"]];

@@ -68,8 +68,8 @@ mod tests {
     use crate::import::objects::Wanted;
     use crate::import::sources::read::{Files, filtered_sorted_objects};
 
-    const POD_MANIFEST: &str = "{apiVersion: v1, kind: Pod, metadata: {name: p}, spec: {containers: [{name: c, image: i}]}, \
-                       status: {phase: Running}}";
+    const POD_MANIFEST: &str = "{apiVersion: v1, kind: Pod, metadata: {name: p}, \
+                                spec: {containers: [{name: c, image: i}]}, status: {phase: Running}}";
     const PRIORITY_CLASS_MANIFEST: &str =
         "{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: c}, value: 1}";
 

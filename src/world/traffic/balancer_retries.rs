@@ -185,7 +185,8 @@ mod tests {
             tries in 1_u32..5,
             max_timeouts in 0_u64..4,
         ) {
-            let all = [HEALTHY_TARGET, REFUSING_TARGET, UNRESPONSIVE_TARGET, ConnectFailureProbabilities { refused: 0.25, timed_out: 0.5 }];
+            let mixed = ConnectFailureProbabilities { refused: 0.25, timed_out: 0.5 };
+            let all = [HEALTHY_TARGET, REFUSING_TARGET, UNRESPONSIVE_TARGET, mixed];
             let targets: Vec<ConnectFailureProbabilities> = kinds.into_iter().map(|kind| all[kind]).collect();
             assert_lost(&targets, tries, max_timeouts, losses_by_enumeration(&targets, tries, max_timeouts));
         }

@@ -142,7 +142,8 @@ mod tests {
             let metadata = json!({ "name": name, "namespace": "fleet" });
             json!({ "apiVersion": "cluster.x-k8s.io/v1beta1", "kind": "Cluster", "metadata": metadata })
         };
-        let metadata = json!({ "name": "n", "annotations": { CAPI_CLUSTER_NAME_KEY: "hub", CAPI_CLUSTER_NAMESPACE_ANNOTATION: "fleet" } });
+        let annotations = json!({ CAPI_CLUSTER_NAME_KEY: "hub", CAPI_CLUSTER_NAMESPACE_ANNOTATION: "fleet" });
+        let metadata = json!({ "name": "n", "annotations": annotations });
         let node = json!({ "apiVersion": "v1", "kind": "Node", "metadata": metadata });
         assert!(document_names(&files_from_items(&[cluster("edge"), cluster("hub")])).is_empty());
         let self_managed = files_from_items(&[cluster("edge"), cluster("hub"), node]);

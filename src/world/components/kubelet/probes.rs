@@ -185,7 +185,8 @@ mod tests {
             result_change_times.dedup();
             let ticks = ProbeSchedule { first_probe_at: Time::from_nanos(phase), period: Span::nanos(period) };
             let eager = reference_probe_changes(&result_change_times, first, ticks, (successes, failures), 2_500);
-            prop_assert_eq!(computed_probe_changes(&result_change_times, first, ticks, (successes, failures), 2_500), eager);
+            let computed = computed_probe_changes(&result_change_times, first, ticks, (successes, failures), 2_500);
+            prop_assert_eq!(computed, eager);
         }
     }
 

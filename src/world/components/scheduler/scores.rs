@@ -53,7 +53,8 @@ mod tests {
     proptest! {
         #[test]
         fn bit_sliced_best_score_matches_a_linear_scan(
-            node_scores in prop::collection::vec((0..64_usize, prop::option::of(prop_oneof![0..=500, 499..=500])), 1..200),
+            node_scores in
+                prop::collection::vec((0..64_usize, prop::option::of(prop_oneof![0..=500, 499..=500])), 1..200),
             asked: u64,
         ) {
             let (mut scores, mut plain) = (BlockScores::default(), [None; 64]);

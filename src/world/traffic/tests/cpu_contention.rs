@@ -11,7 +11,8 @@ use crate::world::testkit::fixed_ms;
 
 const SEED_COUNT: u64 = 400;
 
-/// Builds a spec with 200 evenly spaced requests per second that take 5 ms each, or `contended_latency` under CPU contention.
+/// Builds a spec with 200 evenly spaced requests per second that take 5 ms each, or `contended_latency` under CPU
+/// contention.
 fn contention_spec(contended_latency: Option<Dist>, change: impl FnOnce(&mut Spec, &mut GroupSpec)) -> Spec {
     spec_with_one_group(|spec, group| {
         set_on_sigterm(spec, OnSigterm::Exit);

@@ -26,7 +26,9 @@ proptest! {
     // Simulating every Raft message (eager mode) must agree with the normal mode to the nanosecond: on leaders and
     // terms, on when members stop and resume serving, and on the outcome of every write.
     #[test]
-    fn simulating_every_raft_message_gives_the_same_results_under_faults((setup, seed) in any_config(), script in any_script(40)) {
+    fn simulating_every_raft_message_gives_the_same_results_under_faults(
+        (setup, seed) in any_config(), script in any_script(40),
+    ) {
         assert_eager_mode_gives_same_results(setup, seed, &script)?;
     }
 
