@@ -41,9 +41,6 @@ mod syntax;
 mod upgrade_plan;
 mod workload;
 
-#[cfg(test)]
-mod tests;
-
 pub use facts::FACTS_FILE;
 pub use message::{Message, Unusable, code};
 pub use objects::Wanted;

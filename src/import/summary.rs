@@ -46,7 +46,7 @@ pub struct Imported {
     /// Each workload's name in the scenario, with the `FILE:LINE` of its object.
     pub places: Vec<(String, String)>,
     object_counts_by_kind: Vec<(String, usize, Kind)>,
-    pub(super) tables: Vec<ScenarioTable>,
+    tables: Vec<ScenarioTable>,
     file_names: Vec<String>,
     skipped: Vec<SkippedFile>,
     unsimulated_inputs: Vec<ReportedGap>,

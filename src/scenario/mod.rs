@@ -6,8 +6,6 @@
 
 mod accepted;
 pub(crate) mod assumed;
-#[cfg(test)]
-mod builtin_tests;
 mod checks;
 mod cloud;
 mod context;
@@ -21,9 +19,6 @@ mod read_tables;
 mod runbook;
 mod scale_traffic;
 mod schema;
-#[cfg(test)]
-#[path = "../../tests/common/schema.rs"]
-mod schema_checker;
 mod settings;
 pub mod shipped;
 #[cfg(test)]

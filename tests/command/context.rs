@@ -290,6 +290,11 @@ fn a_forbidden_resource_kind_is_reported_if_it_could_change_the_verdict() {
     let finished = sandbox.run("import --context prod -o json");
     assert_eq!(warning_locations(&finished.json(), "E0320"), ["Node", "Database.example.com", "Site.example.com"]);
     assert_eq!(warning_locations(&finished.json(), "E0321"), ["Record.example.com"]);
+    let gaps = finished.json()["gaps"].as_array().unwrap().clone();
+    assert_eq!(gaps.iter().filter(|gap| gap["id"] == "denied:Node").count(), 1, "{gaps:?}");
+    let scenario = sandbox.run("import --context prod").stdout;
+    assert_eq!(scenario.matches("\n[[gap]]\n").count(), gaps.len(), "{scenario}");
+    assert!(scenario.contains("id = \"denied:Node\""), "{scenario}");
     let rules = "rules:\n- apiGroups: [\"\"]\n  resources: [\"nodes\"]\n  verbs: [\"list\"]\n\
                  - apiGroups: [\"example.com\"]\n  resources: [\"databases\",\"sites\"]\n  verbs: [\"list\"]\n---\n";
     assert_eq!(finished.stderr.matches(rules).count(), 1, "{}", finished.stderr);

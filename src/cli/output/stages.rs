@@ -102,21 +102,11 @@ fn refuted_notice(witness: &Witness) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-    use std::sync::Mutex;
-    use std::sync::atomic::AtomicBool;
-
-    use rollproof::prove::{NoJournal, Work, ask, prove};
-    use rollproof::scenario::Scenario;
-
     use super::*;
 
     #[test]
-    fn each_proof_stage_reports_its_name_and_counts_up_to_its_total() {
-        let plan =
-            Scenario::builder("told").version("1.14.10", "1.15.7").strategy("kops-1.15").build().expect("a plan");
-        let kinds = ask::kinds(&["etcd-member-stop".to_owned()]).expect("it is known");
-        let laws = Some(vec!["version-skew"]);
+    fn a_sampling_stage_counts_up_to_the_runs_that_decide_it() {
+        let (kinds, laws) = (Vec::new(), None);
         let ask = Ask {
             faults: 2,
             kinds,
@@ -127,31 +117,17 @@ mod tests {
             statics: false,
             faults_per_hour: None,
         };
-        let (stages, heard) =
-            (ProofProgressTotals::for_proof(&ask), Mutex::new(BTreeMap::<String, Vec<(u64, u64)>>::new()));
-        let told = |what: &str, done, of| {
-            let (name, done, of) = stages.progress_with_expected_total(what, done, of);
-            heard.lock().expect("nobody panics").entry(name.to_owned()).or_default().push((done, of));
-        };
-        let stop = AtomicBool::new(false);
-        let proof = prove(
-            &plan,
-            &ask,
-            &mut Work { jobs: 2, progress: &told, stop: &stop, over: &|| false, journal: &mut NoJournal },
-        );
-        let proof = proof.expect("a proof");
-        let runs: u64 = proof.stages.iter().map(|stage| stage.tally.runs).sum();
-        assert_eq!(proof.finding, format!("no invariant was violated in {runs} runs with up to 2 injected faults"));
-        let heard = heard.into_inner().expect("nobody panics");
-        let names: Vec<&str> = heard.keys().map(String::as_str).collect();
-        let seeds = ["random runs with 1 fault", "random runs with 2 faults", "random runs without faults"];
-        assert_eq!(names, [&["injecting fault pairs", "injecting single faults"], &seeds[..]].concat());
-        for (name, told) in &heard {
-            assert!(told.is_sorted(), "{name} never goes back: {told:?}");
-        }
-        for name in seeds {
-            let (done, of) = heard[name].last().expect("it was told");
-            assert!(done == of && *of < 90, "{name} ends where it was said to: {done} of {of}");
+        let test = RateTest { bound: ask.bound, risk: 1.0 - ask.confidence };
+        let needed =
+            (0..90).find(|&runs| test.decide(Count { failed: 0, runs }).is_some()).expect("fewer seeds suffice");
+        let totals = ProofProgressTotals::for_proof(&ask);
+        for done in 0..=90 {
+            for name in ["random runs with 1 fault", "random runs with 2 faults", "random runs without faults"] {
+                assert_eq!(totals.progress_with_expected_total(name, done, 90), (name, done.min(needed), needed));
+            }
+            for name in ["injecting fault pairs", "injecting single faults"] {
+                assert_eq!(totals.progress_with_expected_total(name, done, 90), (name, done, 90));
+            }
         }
     }
 

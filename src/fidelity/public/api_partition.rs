@@ -14,7 +14,7 @@ const SCENARIO_PATH_AND_TOML: (&str, &str) =
 const NETWORK_PARTITION_SECS: f64 = 40.0;
 
 /// An etcd outage with a leader election renew deadline that is longer than the outage.
-pub(super) static ETCD_OUTAGE_LONG_LEASE_CASE: PublicCase = PublicCase {
+pub(super) const ETCD_OUTAGE_LONG_LEASE_CASE: PublicCase = PublicCase {
     name: "etcd-cut-long-lease",
     about: "The API servers cannot reach etcd for 40 s, in a cluster with a leader election renew deadline of 107 s \
             and a node monitor grace period of 40 s or 50 s",
@@ -33,7 +33,7 @@ pub(super) static ETCD_OUTAGE_LONG_LEASE_CASE: PublicCase = PublicCase {
 };
 
 /// An etcd outage with the default leader election timings.
-pub(super) static ETCD_OUTAGE_DEFAULT_LEASE_CASE: PublicCase = PublicCase {
+pub(super) const ETCD_OUTAGE_DEFAULT_LEASE_CASE: PublicCase = PublicCase {
     name: "etcd-cut-default-lease",
     about: "The API servers cannot reach etcd for 40 s, with default leader election timings (15, 10 and 2 s) and a 40 \
          s node monitor grace period",
@@ -54,7 +54,7 @@ pub(super) static ETCD_OUTAGE_DEFAULT_LEASE_CASE: PublicCase = PublicCase {
 };
 
 /// Only the clients behind the load balancer lose access to the API servers.
-pub(super) static API_CLIENT_PARTITION_CASE: PublicCase = PublicCase {
+pub(super) const API_CLIENT_PARTITION_CASE: PublicCase = PublicCase {
     name: "client-cut",
     about: "Only the kubelets and other clients behind the load balancer lose access to the API servers for 40 s, with \
          default leader election timings and a 40 s node monitor grace period",

@@ -10,7 +10,7 @@ const LOCAL_TRAFFIC_SCENARIO: (&str, &str) =
     ("public/balancer-local.toml", include_str!("../../../scenarios/public/balancer-local.toml"));
 
 /// A rolling restart behind an AWS Application Load Balancer.
-pub(super) static AWS_ALB_ROLLING_RESTART_CASE: PublicCase = PublicCase {
+pub(super) const AWS_ALB_ROLLING_RESTART_CASE: PublicCase = PublicCase {
     name: "alb-restart",
     about: "A rolling restart behind an AWS Application Load Balancer, with a preStop hook of 5 s or 25 s",
     expected: "behind an AWS ALB, a rolling restart drops requests with a 5 s preStop hook, but not with a 25 s hook",
@@ -27,7 +27,7 @@ pub(super) static AWS_ALB_ROLLING_RESTART_CASE: PublicCase = PublicCase {
 };
 
 /// A rolling restart behind an AWS Network Load Balancer.
-pub(super) static AWS_NLB_ROLLING_RESTART_CASE: PublicCase = PublicCase {
+pub(super) const AWS_NLB_ROLLING_RESTART_CASE: PublicCase = PublicCase {
     name: "nlb-restart",
     about: "A rolling restart behind an AWS Network Load Balancer, with a preStop hook of 60 s or 150 s",
     expected: "an AWS NLB takes two minutes to deregister a target, so the preStop hook must last at least that long",
@@ -45,7 +45,7 @@ pub(super) static AWS_NLB_ROLLING_RESTART_CASE: PublicCase = PublicCase {
 const NLB_IP_OVERRIDE: &str = "app.web.load_balancer={ preset = \"nlb-ip\", readiness_gate = true }";
 
 /// Replacement of the only pod behind a Google Cloud Application Load Balancer (GKE Ingress).
-pub(super) static GKE_INGRESS_POD_REPLACEMENT_CASE: PublicCase = PublicCase {
+pub(super) const GKE_INGRESS_POD_REPLACEMENT_CASE: PublicCase = PublicCase {
     name: "google-http-restart",
     about: "The only replica behind a GKE Ingress is replaced, and the replacement pod becomes Ready before the load \
          balancer considers it healthy",
@@ -68,7 +68,7 @@ pub(super) static GKE_INGRESS_POD_REPLACEMENT_CASE: PublicCase = PublicCase {
 };
 
 /// A node loses its only backend pod behind a Google Cloud passthrough Network Load Balancer.
-pub(super) static GCP_PASSTHROUGH_NLB_CASE: PublicCase = PublicCase {
+pub(super) const GCP_PASSTHROUGH_NLB_CASE: PublicCase = PublicCase {
     name: "google-local",
     about: "One of two nodes loses its only backend pod behind a Google Cloud passthrough Network Load Balancer, with \
          externalTrafficPolicy: Local",
@@ -93,7 +93,7 @@ pub(super) static GCP_PASSTHROUGH_NLB_CASE: PublicCase = PublicCase {
 };
 
 /// Node drains behind an Azure Standard Load Balancer.
-pub(super) static AZURE_LB_NODE_DRAIN_CASE: PublicCase = PublicCase {
+pub(super) const AZURE_LB_NODE_DRAIN_CASE: PublicCase = PublicCase {
     name: "azure-local",
     about: "All worker nodes are drained one at a time behind an Azure Standard Load Balancer, with \
          externalTrafficPolicy: Local",

@@ -12,7 +12,7 @@ const MAX_SECS_TO_OUTAGE: f64 = 110.0;
 const OUTAGE_END_TOLERANCE_SECS: f64 = 1.0;
 
 /// Cordoning all ingress nodes causes an outage on Kubernetes 1.18, but not on 1.19.
-pub(super) static CORDONED_INGRESS_NODES_CASE: PublicCase = PublicCase {
+pub(super) const CORDONED_INGRESS_NODES_CASE: PublicCase = PublicCase {
     name: "cordon-ingress",
     about: "All ingress nodes are cordoned but not drained while external clients connect through a load balancer, on \
          Kubernetes 1.18 and 1.19",

@@ -10,7 +10,7 @@ use crate::world::messages::fact::Fact;
 const WORKER_COUNT: f64 = 3.0;
 
 /// The drain deadlocks, and the simulator must report a stall caused by a PodDisruptionBudget.
-pub(super) static PDB_DRAIN_DEADLOCK_CASE: PublicCase = PublicCase {
+pub(super) const PDB_DRAIN_DEADLOCK_CASE: PublicCase = PublicCase {
     name: "drain-deadlock",
     about: "Three worker nodes are cordoned at once and drained; two workloads each have two replicas and a \
          PodDisruptionBudget with minAvailable: 1",

@@ -8,7 +8,7 @@ use crate::sim::Finished;
 const LOST_FRACTION_RANGE: (f64, f64) = (0.001, 0.005);
 
 /// A rolling update loses about 0.25% of requests without a preStop hook, and none with one.
-pub(super) static ENDPOINT_PROPAGATION_LAG_CASE: PublicCase = PublicCase {
+pub(super) const ENDPOINT_PROPAGATION_LAG_CASE: PublicCase = PublicCase {
     name: "endpoint-lag",
     about: "200,000 requests are sent during a rolling update of a server that finishes in-flight requests, with and \
          without a preStop hook",

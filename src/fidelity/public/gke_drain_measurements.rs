@@ -15,7 +15,7 @@ const OBSERVATION_SECS: f64 = 33.0;
 const MAX_ENDPOINT_LAG_SECS: f64 = 11.0;
 
 /// Draining the node that runs the only replica.
-pub(super) static DRAIN_ONLY_REPLICA_CASE: PublicCase = PublicCase {
+pub(super) const DRAIN_ONLY_REPLICA_CASE: PublicCase = PublicCase {
     name: "drain-one-replica",
     about: "The node that runs the only replica is drained while a client sends one request per second",
     expected: "21 consecutive requests fail (at one per second) when the node that runs the only replica is drained",
@@ -38,7 +38,7 @@ pub(super) static DRAIN_ONLY_REPLICA_CASE: PublicCase = PublicCase {
 };
 
 /// A drain with two replicas and a PodDisruptionBudget, but no preStop hook.
-pub(super) static DRAIN_WITHOUT_PRESTOP_CASE: PublicCase = PublicCase {
+pub(super) const DRAIN_WITHOUT_PRESTOP_CASE: PublicCase = PublicCase {
     name: "drain-no-prestop",
     about: "One of two nodes is drained; the workload has a replica on each, a PodDisruptionBudget with minAvailable: \
          1 and no preStop hook",
@@ -54,7 +54,7 @@ pub(super) static DRAIN_WITHOUT_PRESTOP_CASE: PublicCase = PublicCase {
 };
 
 /// A drain with two replicas, a PodDisruptionBudget and a preStop hook.
-pub(super) static DRAIN_WITH_PRESTOP_CASE: PublicCase = PublicCase {
+pub(super) const DRAIN_WITH_PRESTOP_CASE: PublicCase = PublicCase {
     name: "drain-prestop",
     about: "One of two nodes is drained; the pods have a 20 s preStop hook and a 40 s termination grace period",
     expected: "with a 20 s preStop hook, 0 of 33 requests fail during a drain",

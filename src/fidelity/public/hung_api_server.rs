@@ -17,7 +17,7 @@ const NOT_READY_FRACTION_RANGE: (f64, f64) = (0.2, 0.45);
 const RECOVERY_MINUTES_RANGE: (f64, f64) = (13.0, 17.0);
 
 /// When one of three API servers hangs, about a third of the workers are NotReady for about 15 minutes.
-pub(super) static HUNG_API_SERVER_CASE: PublicCase = PublicCase {
+pub(super) const HUNG_API_SERVER_CASE: PublicCase = PublicCase {
     name: "pinned-master",
     about: "One of three control-plane nodes that clients find through DNS stops responding, and the clients send no \
          HTTP/2 pings (Kubernetes 1.8)",

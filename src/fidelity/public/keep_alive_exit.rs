@@ -12,7 +12,7 @@ const RESET_FRACTION_RANGE: (f64, f64) = (0.000_1, 0.000_5);
 const CONNECTIONS_PER_POD_AND_TOLERANCE: (f64, f64) = (52.0, 2.0);
 
 /// Exiting immediately on SIGTERM resets about 52 keep-alive connections per pod.
-pub(super) static KEEP_ALIVE_RESET_ON_EXIT_CASE: PublicCase = PublicCase {
+pub(super) const KEEP_ALIVE_RESET_ON_EXIT_CASE: PublicCase = PublicCase {
     name: "keep-alive-exit",
     about: "Two replicas that serve 3,800 requests/s over keep-alive connections are replaced; the process exits \
          immediately on SIGTERM",

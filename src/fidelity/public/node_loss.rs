@@ -16,7 +16,7 @@ const ASSUMPTION_NOTE: &str = "the simulation assumes that the replacement pod's
 const OUTAGE_TOLERANCE_FRACTION: f64 = 0.05;
 
 /// Eviction after `--pod-eviction-timeout`, up to Kubernetes 1.12.
-pub(super) static TIMEOUT_EVICTION_CASE: PublicCase = PublicCase {
+pub(super) const TIMEOUT_EVICTION_CASE: PublicCase = PublicCase {
     name: "node-loss-timeout",
     about: "The node that runs the only replica loses power, and the pod is evicted after --pod-eviction-timeout \
          (Kubernetes 1.12)",
@@ -31,7 +31,7 @@ pub(super) static TIMEOUT_EVICTION_CASE: PublicCase = PublicCase {
 };
 
 /// Taint-based eviction, from Kubernetes 1.13.
-pub(super) static TAINT_EVICTION_CASE: PublicCase = PublicCase {
+pub(super) const TAINT_EVICTION_CASE: PublicCase = PublicCase {
     name: "node-loss-taint",
     about: "The node that runs the only replica loses power, and a NoExecute taint evicts the pod when its toleration \
          expires (Kubernetes 1.31)",
@@ -47,7 +47,7 @@ pub(super) static TAINT_EVICTION_CASE: PublicCase = PublicCase {
 };
 
 /// Taint-based eviction with the 50 s node monitor grace period of Kubernetes 1.32 and later.
-pub(super) static TAINT_EVICTION_1_32_CASE: PublicCase = PublicCase {
+pub(super) const TAINT_EVICTION_1_32_CASE: PublicCase = PublicCase {
     name: "node-loss-taint-1.32",
     about: "The node that runs the only replica loses power, with the longer node monitor grace period of \
          Kubernetes 1.32",

@@ -4,7 +4,7 @@ use super::{Judged, PublicCase, Sample, Variant};
 use crate::sim::Finished;
 
 /// Requests are lost only if the termination grace period is shorter than the preStop hook.
-pub(super) static PRESTOP_VS_GRACE_PERIOD_CASE: PublicCase = PublicCase {
+pub(super) const PRESTOP_VS_GRACE_PERIOD_CASE: PublicCase = PublicCase {
     name: "prestop-grace",
     about: "Pods behind an external load balancer have a 40 s preStop hook and a termination grace period of 30 \
          s or 50 s",

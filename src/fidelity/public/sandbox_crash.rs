@@ -9,7 +9,7 @@ use crate::world::messages::fact::Fact;
 const REPORTED_OUTAGE_AND_TOLERANCE_SECS: (f64, f64) = (32.0, 3.0);
 
 /// A sandbox crash causes a 32 s outage, most of it the termination grace period.
-pub(super) static POD_SANDBOX_CRASH_CASE: PublicCase = PublicCase {
+pub(super) const POD_SANDBOX_CRASH_CASE: PublicCase = PublicCase {
     name: "sigterm-ignored",
     about: "The pod sandbox of the only replica crashes; the process ignores SIGTERM and the termination grace period \
          is 30 s",

@@ -9,8 +9,6 @@ mod folder;
 mod planner;
 mod pods;
 mod selectors;
-#[cfg(test)]
-mod tests;
 mod yaml;
 
 use std::collections::BTreeMap;

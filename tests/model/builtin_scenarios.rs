@@ -2,13 +2,13 @@
 
 use std::path::PathBuf;
 
+use rollproof::base::{Span, Version};
+use rollproof::engine::Dist;
+use rollproof::scenario::{Refused, Scenario, load, parse, resolved, schema, shipped};
+use rollproof::world::spec::*;
 use serde_json::Value as Json;
 
-use super::schema_checker::mismatch;
-use super::*;
-use crate::base::{Span, Version};
-use crate::engine::Dist;
-use crate::world::spec::*;
+use crate::schema_checker::mismatch;
 
 fn scenario_names() -> impl Iterator<Item = &'static str> {
     shipped::ALL.iter().map(|one| one.name)
@@ -106,7 +106,7 @@ fn scenarios_in_the_measured_directory_share_cluster_and_node_pools() {
 
 #[test]
 fn every_parameter_of_the_measured_scenarios_can_be_overridden() {
-    use crate::base::IntOrPercent::Int;
+    use rollproof::base::IntOrPercent::Int;
     let app = |name: &str, argument: &str| {
         let scenario = load_builtin_or_panic(name, &[argument]);
         let spec = (*scenario.spec).clone();
@@ -118,7 +118,7 @@ fn every_parameter_of_the_measured_scenarios_can_be_overridden() {
         assert_eq!(app(&name, "app.web.on_sigterm=\"close-idle\"").0.on_sigterm, OnSigterm::CloseIdle);
         assert_eq!(app(&name, "app.web.pre_stop=\"5s\"").0.pre_stop, Span::secs(5));
         assert_eq!(app(&name, "app.web.traffic.load.connections=\"new\"").1.connections, Connections::New);
-        assert_eq!(app(&name, "app.web.traffic.load.rps=7").1.rate, crate::base::Rate::per_sec(7));
+        assert_eq!(app(&name, "app.web.traffic.load.rps=7").1.rate, rollproof::base::Rate::per_sec(7));
         let budgets = app(&name, "app.web.pdb.min_available=2").2.budgets;
         assert_eq!(budgets.iter().map(|budget| budget.rule).collect::<Vec<_>>(), [BudgetRule::MinAvailable(Int(2))]);
         assert_eq!(app(&name, "app.web.pdb=\"none\"").2.budgets.len(), 0);
@@ -147,7 +147,10 @@ fn resolved_scenario_round_trips_and_resolving_is_idempotent() {
         assert_eq!(again.objective, scenario.objective, "{name}");
         assert_eq!(again.limits, scenario.limits, "{name}");
         assert_eq!(again.strategy.name(), scenario.strategy.name());
-        assert_eq!(crate::config::resolved(&again.strategy.values).len(), again.strategy.entry.entry.settings.len());
+        assert_eq!(
+            rollproof::config::resolved(&again.strategy.values).len(),
+            again.strategy.entry.entry.settings.len()
+        );
         assert!(!resolved(&again).contains("  # default"), "{name}: nothing is left to a default");
         let third = parse("resolved.toml", resolved(&again), &[], None).expect("it was read once");
         assert_eq!((resolved(&third), &third.hash), (resolved(&again), &again.hash));
@@ -201,7 +204,7 @@ fn web_app_and_pdbs(overrides: &[&str]) -> (AppSpec, Vec<BudgetSpec>) {
 
 #[test]
 fn overrides_apply_to_replicas_pdbs_probes_and_presets() {
-    use crate::base::IntOrPercent::Int;
+    use rollproof::base::IntOrPercent::Int;
     for replicas in [1, 2, 5] {
         let argument = format!("cluster.control_plane.replicas={replicas}");
         assert_eq!(load_builtin_or_panic("book-ch18", &[&argument]).spec.control_plane.replicas, replicas);

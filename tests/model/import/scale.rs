@@ -1,8 +1,8 @@
 //! Tests of what large clusters need: indexed lookups, the size limit and the controller manager's limits.
 
 use super::{deployment_yaml, import_yaml_text, scenario_value};
-use crate::import::{Files, Options, import};
-use crate::world::spec::WORKLOADS_MAX;
+use rollproof::import::{Files, Options, import};
+use rollproof::scenario::MAX_APPS;
 
 fn imported_controller_rate_limit(input: &str, key: &str) -> Option<String> {
     let found = import_yaml_text(&format!("{input}{}", deployment_yaml("", "")));
@@ -70,7 +70,7 @@ fn too_many_workloads_are_refused_with_one_message() {
         let spec = r#"{"selector":{},"template":{"spec":{"containers":[{"name":"c"}]}}}"#;
         format!(r#"{{"apiVersion":"apps/v1","kind":"Deployment","metadata":{{"name":"a{index}"}},"spec":{spec}}}"#)
     };
-    let items: Vec<String> = (0..=WORKLOADS_MAX).map(item).collect();
+    let items: Vec<String> = (0..=MAX_APPS as usize).map(item).collect();
     let text = format!(r#"{{"apiVersion":"v1","kind":"List","items":[{}]}}"#, items.join(",\n"));
     let files = Files::of_text("all.json", &text).expect("the JSON is valid");
     let refused = import(&files, &Options::default()).expect_err("there are too many workloads");

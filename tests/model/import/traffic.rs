@@ -29,7 +29,8 @@ fn service_annotations_select_the_load_balancer_preset() {
     assert_eq!(preset(&format!("{AWS_LOAD_BALANCER_TYPE_ANNOTATION}: nlb")), "\"nlb\"");
     assert_eq!(
         preset(&format!(
-            "{AWS_LOAD_BALANCER_TYPE_ANNOTATION}: external, service.beta.kubernetes.io/aws-load-balancer-nlb-target-type: ip"
+            "{AWS_LOAD_BALANCER_TYPE_ANNOTATION}: external, \
+             service.beta.kubernetes.io/aws-load-balancer-nlb-target-type: ip"
         )),
         "\"nlb-ip\""
     );

@@ -3,11 +3,7 @@
 use super::*;
 
 fn header_key_value_triples(imported: &Imported) -> Vec<(String, String, String)> {
-    let rows = imported
-        .tables
-        .iter()
-        .flat_map(|table| table.lines.iter().map(|row| (table.header.clone(), row.key.clone(), row.value.clone())));
-    rows.collect()
+    scenario_rows(imported).into_iter().map(|row| (row.header, row.key, row.value)).collect()
 }
 
 fn import_file_bytes(name: &str, bytes: &[u8]) -> Imported {

@@ -5,7 +5,6 @@ use super::{
     Files, Imported, Options, Wanted, deployment_yaml, import, import_with_options, import_yaml_text,
     lists_field_as_unsupported, scenario_value, service_yaml, workload_yaml,
 };
-use crate::import::message::{Message, code};
 
 fn gap_ids(imported: &Imported) -> Vec<String> {
     let json = imported.json();
@@ -190,7 +189,7 @@ fn a_service_or_ingress_that_reaches_no_pod_is_reported_as_not_simulated() {
             && lists_field_as_unsupported(&import_yaml_text(&dump), "Service leader")
     );
 
-    let wanted = Wanted { selector: Some(crate::import::Selector::default()), ..Wanted::default() };
+    let wanted = Wanted { selector: Some(rollproof::import::Selector::default()), ..Wanted::default() };
     assert_eq!(gap_ids(&import_with_options(&manifests, &Options { wanted, ..Options::default() })), NO_GAP_IDS);
 }
 
@@ -257,7 +256,7 @@ fn a_priority_class_can_forbid_preemption() {
 }
 
 #[test]
-fn unread_files_and_forbidden_kinds_are_reported_as_not_simulated() {
+fn unread_files_are_reported_as_not_simulated() {
     let home = tempfile::tempdir().unwrap();
     for (name, text) in [
         ("web.yaml", deployment_yaml("", "").as_str()),
@@ -272,13 +271,12 @@ fn unread_files_and_forbidden_kinds_are_reported_as_not_simulated() {
     ] {
         std::fs::write(home.path().join(name), text).unwrap();
     }
-    let mut files = Files::read(&[home.path().to_owned()], &mut std::io::empty()).unwrap();
-    files.messages.push(Message::warning(code::DENIED, "Node", "denied").with_help("grant it"));
+    let files = Files::read(&[home.path().to_owned()], &mut std::io::empty()).unwrap();
     let found = import(&files, &Options::default()).unwrap();
     let short = |id: &String| format!("{}:{}", id.split(':').next().unwrap(), id.rsplit(['/', ':']).next().unwrap());
     assert_eq!(
         gap_ids(&found).iter().map(short).collect::<Vec<_>>(),
-        ["denied:Node", "terraform:cluster.tf", "terraform:module.tf", "terraform:plan.json", "unrendered:chart.yaml"]
+        ["terraform:cluster.tf", "terraform:module.tf", "terraform:plan.json", "unrendered:chart.yaml"]
     );
     assert!(found.scenario.contains("cluster.tf:2\""));
 }

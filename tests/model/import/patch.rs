@@ -1,14 +1,18 @@
 //! Each test patches small manifests, and checks the written files and the scenario of the patched objects.
 
-use super::*;
-use crate::import::{Imported, import};
+use std::sync::LazyLock;
+use std::sync::atomic::AtomicBool;
+
+use rollproof::Scenario;
+use rollproof::import::{Files, Imported, Options, import};
+use rollproof::prove::advise::{Advice, Came, Needed, Question, advise};
+use rollproof::prove::patch::Patch;
+use rollproof::prove::{NoJournal, Work};
+
+use super::{flow_style_manifest, scenario_value};
 
 const WEB_CONTAINER_YAML: &str = "{name: web, image: shop/web, ports: [{name: http, containerPort: 8080}]}";
 const CLUSTER_IP_SPEC_YAML: &str = "ports: [{port: 80, targetPort: http}]";
-
-fn flow_style_manifest(api_version: &str, kind: &str, metadata: &str, other_fields: &str) -> String {
-    format!("---\n{{apiVersion: {api_version}, kind: {kind}, metadata: {{{metadata}}}, {other_fields}}}\n")
-}
 
 /// A Deployment whose selector is `app: web`, whatever other labels its pods have.
 fn deployment_manifest(name: &str, labels: &str, pod_spec: &str) -> String {
@@ -38,25 +42,44 @@ fn web_manifests_with_pre_stop(hook: &str) -> String {
 }
 
 struct PatchResult {
-    draft: PatchDraft,
+    patch: Patch,
     imported: Imported,
 }
 
+/// A one-node cluster that is upgraded from Kubernetes 1.`minor`. A patch takes only the version from its scenario.
+fn scenario_at_minor_version(minor: u16) -> Scenario {
+    let text = format!(
+        "schema = 1\ncluster.version = {{ from = '1.{minor}.0', to = '1.{}.0' }}\nstrategy.name = 'kubeadm'\n\
+         node_pool = [{{ name = 'workers', count = 1 }}]\n",
+        minor + 1
+    );
+    Scenario::from_toml(&text).unwrap()
+}
+
+/// Advice whose changes the tests replace. Only `advise` can construct the type.
+static BASE_ADVICE: LazyLock<Advice> = LazyLock::new(|| {
+    let stop = AtomicBool::new(false);
+    let mut work = Work { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
+    let mut question = Question::default();
+    question.seeds = 1;
+    advise(&scenario_at_minor_version(33), &question, &mut work).unwrap()
+});
+
 fn patch_for_minor_version(minor: u16, manifests: &str, assignments: &[&str]) -> PatchResult {
     let options = Options { to: Some(format!("1.{}", minor + 1)), ..Options::default() };
-    let request = |set: &&str| {
+    let change = |set: &&str| {
         let (key, value) = set.split_once('=').expect("a key and a value");
-        SettingChangeRequest {
-            path: if key.contains(':') { key.replace(':', ".") } else { format!("app.web.{key}") },
-            value: value.to_owned(),
-        }
+        let path = if key.contains(':') { key.replace(':', ".") } else { format!("app.web.{key}") };
+        let (of, value) = (String::new(), value.to_owned());
+        Needed { path, of, value, about: "", cost: "", field: "", without: Came::default() }
     };
     let files = Files::of_text("all.yaml", manifests).unwrap_or_else(|error| panic!("{error}"));
-    let requests: Vec<SettingChangeRequest> = assignments.iter().map(request).collect();
-    let draft =
-        plan_patches(&files, &options, Version::new(1, minor, 0), &requests).unwrap_or_else(|error| panic!("{error}"));
-    let imported = import(&draft.patched_input, &options).unwrap_or_else(|error| panic!("{error}"));
-    PatchResult { draft, imported }
+    let mut advice = BASE_ADVICE.clone();
+    advice.changes = assignments.iter().map(change).collect();
+    let patch = Patch::new(&advice, &scenario_at_minor_version(minor), &files, &options)
+        .unwrap_or_else(|error| panic!("{error}"));
+    let imported = patch.import(&options).unwrap_or_else(|error| panic!("{error}"));
+    PatchResult { patch, imported }
 }
 
 /// Patches `manifests`. Each of `assignments` is `KEY=VALUE`, where `KEY` is a key of `app.web` or a full path with `:`
@@ -68,31 +91,37 @@ fn patch_manifests(manifests: &str, assignments: &[&str]) -> PatchResult {
 impl PatchResult {
     /// Returns the contents of a patch file without its comments.
     fn file_text(&self, name: &str) -> String {
-        let files = patch_folder_files(&self.draft.files, &[]);
+        let files = self.patch.files();
         let (_, text) = files.iter().find(|file| file.0 == name).unwrap_or_else(|| panic!("{files:#?}"));
         text.lines().filter(|line| !line.trim_start().starts_with('#')).map(|line| format!("{line}\n")).collect()
     }
 
-    fn file_names(&self) -> Vec<&str> {
-        self.draft.files.iter().map(|file| file.name.as_str()).collect()
+    /// Returns the name and contents of each object's patch file, in the order in which they are applied.
+    fn object_files(&self) -> Vec<(String, String)> {
+        let mut files = self.patch.files();
+        files.retain(|(name, _)| name != "kustomization.yaml" && name != Patch::SCRIPT);
+        files
+    }
+
+    fn file_names(&self) -> Vec<String> {
+        self.object_files().into_iter().map(|(name, _)| name).collect()
     }
 
     /// Returns the value of a key of `[app.web]` after the patch.
-    fn patched_web_setting(&self, key: &str) -> &str {
-        let mut rows = self.imported.tables.iter().filter(|it| it.header == "[app.web]").flat_map(|it| &it.lines);
-        rows.find(|row| row.key == key).map_or("unset", |row| &row.value)
+    fn patched_web_setting(&self, key: &str) -> String {
+        scenario_value(&self.imported, "[app.web]", key).unwrap_or_else(|| "unset".to_owned())
     }
 
     /// Returns the manual instruction for the only request, and asserts that nothing was patched.
     fn manual_instruction(&self) -> &str {
-        let ([PatchOutcome::Manual(instruction)], []) = (&self.draft.outcomes[..], &self.draft.files[..]) else {
-            panic!("{:#?}", self.draft.outcomes)
+        let ([manual], [], []) = (&self.patch.manual[..], &self.patch.included[..], &self.object_files()[..]) else {
+            panic!("{:#?}", self.patch)
         };
-        instruction
+        &manual.instruction
     }
 
     fn has_note_containing(&self, part: &str) -> bool {
-        self.draft.objects_by_review_note.keys().any(|note| note.contains(part))
+        self.patch.notes.iter().any(|note| note.message.contains(part))
     }
 }
 
@@ -124,7 +153,7 @@ spec:
                 # routing to it. Needs Kubernetes 1.30 or later.
                 seconds: 60
 ";
-    assert_eq!(patch.draft.files[0].text, expected);
+    assert_eq!(patch.object_files()[0].1, expected);
     assert_eq!([patch.patched_web_setting("pre_stop"), patch.patched_web_setting("grace")], ["\"60s\"", "\"65s\""]);
 }
 
@@ -198,11 +227,7 @@ fn a_custom_resource_gets_a_json_patch_that_keeps_its_container() {
     let patch = patch_manifests(&rollout, &["pre_stop='10s'"]);
     assert_eq!(patch.file_text("rollout-web.yaml"), expected);
     assert!(patch.file_text("kustomization.yaml").contains("target:\n      group: argoproj.io\n      kind: Rollout\n"));
-    assert!(
-        patch
-            .file_text(APPLY_SCRIPT_FILE_NAME)
-            .contains("kubectl patch rollout.argoproj.io/web --type=json --patch-file")
-    );
+    assert!(patch.file_text(Patch::SCRIPT).contains("kubectl patch rollout.argoproj.io/web --type=json --patch-file"));
 }
 
 #[test]
@@ -245,7 +270,7 @@ fn new_pdb_uses_the_workload_selector_and_adds_no_namespace() {
     let expected = "apiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata:\n  name: web\nspec:\n  \
                     maxUnavailable: 1\n  selector:\n    matchLabels:\n      app: web\n";
     assert_eq!(
-        (patch.file_text("pdb-web.yaml").as_str(), patch.patched_web_setting("pdb")),
+        (patch.file_text("pdb-web.yaml").as_str(), patch.patched_web_setting("pdb").as_str()),
         (expected, "{ max_unavailable = 1 }")
     );
     assert!(
@@ -291,7 +316,8 @@ fn under_an_autoscaler_the_minimum_is_raised_instead_of_the_replicas() {
     );
     let patch =
         patch_manifests(&(web_manifests_with_containers(WEB_CONTAINER_YAML) + &hpa), &["replicas=2", "hpa.min=2"]);
-    assert_eq!((patch.file_names(), patch.patched_web_setting("replicas")), (vec!["hpa-web.yaml"], "2"));
+    assert_eq!(patch.file_names(), ["hpa-web.yaml"]);
+    assert_eq!(patch.patched_web_setting("replicas"), "2");
     assert!(patch.file_text("hpa-web.yaml").ends_with("spec:\n  minReplicas: 2\n  maxReplicas: 2\n"));
     let keda = flow_style_manifest("keda.sh/v1alpha1", "ScaledObject", "name: web", &format!("spec: {{{target}}}"));
     let patch = patch_manifests(&(web_manifests_with_containers(WEB_CONTAINER_YAML) + &keda), &["replicas=2"]);
@@ -370,7 +396,7 @@ fn load_balancer_settings_go_to_the_service_and_the_namespace() {
         ],
         ["\"60s\"", "unset"]
     );
-    assert!(!patch.draft.files[0].restarts_pods && !patch.file_text("service-web.yaml").contains("null"));
+    assert!(patch.patch.restarts.is_empty() && !patch.file_text("service-web.yaml").contains("null"));
 
     let nlb = behind(&format!("{aws}type: nlb-ip, {aws}target-group-attributes: stickiness.enabled=true"), "");
     let patch = patch_manifests(&nlb, &["load_balancer.draining='60s'", "load_balancer.on_down='keep'"]);
@@ -415,9 +441,12 @@ fn operator_and_helm_managed_objects_get_a_note_on_where_to_make_the_change() {
     assert!(with("ownerReferences: [{kind: Grafana, name: main}]").manual_instruction().contains("in Grafana main"));
     let helm = with("labels: {app.kubernetes.io/managed-by: Helm}");
     assert!(helm.has_note_containing("chart's values") && helm.patched_web_setting("replicas") == "2");
+    // A key that matches no Kubernetes field gets the general instruction for that key.
     assert_eq!(
-        patch_manifests(&web_manifests_with_containers(WEB_CONTAINER_YAML), &["on_sigterm='drain'"]).draft.outcomes,
-        [PatchOutcome::NoMatchingField]
+        patch_manifests(&web_manifests_with_containers(WEB_CONTAINER_YAML), &["on_sigterm=\"drain\""])
+            .manual_instruction(),
+        "Application web: on SIGTERM, stop accepting connections, answer on open ones with `Connection: close` \
+         or GOAWAY, and finish the requests in flight."
     );
 }
 

@@ -1,9 +1,10 @@
 //! Tests of damaged, ambiguous and unrendered input.
 
 use std::path::Path;
+use std::sync::atomic::AtomicBool;
 
 use super::*;
-use crate::import::{Pattern, code};
+use rollproof::import::{Input, Pattern, code};
 
 const WEB_DEPLOYMENT_YAML: &str = "\
 apiVersion: apps/v1
@@ -51,8 +52,10 @@ fn write_files(root: &Path, files: &[(&str, &[u8])]) {
 
 /// Imports a directory. The error text has paths relative to it.
 fn import_path(root: &Path, exclude: &[Pattern]) -> Result<Imported, String> {
-    Files::read_without_validation(&[root.to_owned()], &mut std::io::empty(), exclude)
-        .run_cross_file_checks()
+    let mut input = Input::default();
+    (input.paths, input.exclude) = (vec![root.to_owned()], exclude.to_vec());
+    input
+        .read(&mut std::io::empty(), &AtomicBool::new(false))
         .and_then(|files| import(&files, &Options::default()))
         .map_err(|error| error.to_string().replace(&format!("{}/", root.display()), ""))
 }

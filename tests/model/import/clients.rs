@@ -44,7 +44,7 @@ fn gateway_and_route_manifests(gateway_class: &str) -> String {
 /// The `load_balancer` scenario lines of `web`, given these objects beside its Deployment.
 fn imported_load_balancer_lines(manifests: &[&str]) -> String {
     let found = import_yaml_text(&(deployment_yaml("", "") + &manifests.concat()));
-    let rows = found.tables.iter().filter(|table| table.header == "[app.web]").flat_map(|table| &table.lines);
+    let rows = scenario_rows(&found).into_iter().filter(|row| row.header == "[app.web]");
     let rows = rows.filter_map(|row| Some(format!("{}={}", row.key.strip_prefix("load_balancer.")?, row.value)));
     rows.collect::<Vec<_>>().join(" ").replace('"', "")
 }
@@ -238,7 +238,8 @@ fn aws_service_health_checks_draining_and_readiness_gates_are_imported() {
         "preset=nlb-local external_traffic_policy=Local"
     );
     let classic = format!(
-        "{AWS_LB_ANNOTATION_STEM}-healthcheck-unhealthy-threshold: '2', {AWS_LB_ANNOTATION_STEM}-connection-draining-enabled: 'true', \
+        "{AWS_LB_ANNOTATION_STEM}-healthcheck-unhealthy-threshold: '2', \
+         {AWS_LB_ANNOTATION_STEM}-connection-draining-enabled: 'true', \
          {AWS_LB_ANNOTATION_STEM}-connection-draining-timeout: '60'"
     );
     assert_eq!(of(classic, "", ""), "preset=elb-classic unhealthy_threshold=2 on_down=keep draining=60s");

@@ -1,0 +1,118 @@
+//! Import tests and their shared helpers. Each test imports a small manifest and checks the resulting scenario.
+
+#![expect(clippy::unwrap_used, reason = "a panic in a helper fails the test that called it")]
+
+mod apps;
+mod clients;
+mod cluster;
+mod damaged_input;
+mod formats;
+mod gaps;
+mod hidden_risks;
+mod patch;
+mod pods;
+mod roles;
+mod scale;
+mod traffic;
+
+use rollproof::import::{Files, Imported, Options, Wanted, import};
+
+/// Imports a YAML text with the default options, and panics on an error.
+fn import_yaml_text(text: &str) -> Imported {
+    import_with_options(text, &Options::default())
+}
+
+fn import_with_options(text: &str, options: &Options) -> Imported {
+    let files = Files::of_text("all.yaml", text).unwrap_or_else(|error| panic!("{error}\n{text}"));
+    import(&files, options).unwrap_or_else(|error| panic!("{error}\n{text}"))
+}
+
+/// A `key = value` line of an imported scenario.
+struct ScenarioRow {
+    /// The header of the line's table. Empty for the top-level table.
+    header: String,
+    key: String,
+    /// The value as TOML, without its comment.
+    value: String,
+    is_assumed: bool,
+}
+
+/// Returns the scenario's values that have an origin comment, either after the value or on the line above it.
+fn scenario_rows(imported: &Imported) -> Vec<ScenarioRow> {
+    const ORIGINS: [&str; 3] = ["# read ", "# assumed: ", "# set by "];
+    let (mut rows, mut header, mut previous) = (Vec::new(), "", "");
+    let mut lines = imported.scenario.lines().peekable();
+    while let Some(line) = lines.next() {
+        if line.starts_with('[') {
+            header = line;
+        } else if let Some((key, start)) = line.split_once(" = ").filter(|_| !line.starts_with('#')) {
+            let mut text = start.to_owned();
+            // A long array continues on the following lines.
+            while let Some(more) = lines.next_if(|next| next.starts_with([' ', ']'])) {
+                text = text + "\n" + more;
+            }
+            let comment = ORIGINS.iter().filter_map(|origin| text.find(&format!("  {origin}"))).min();
+            let (value, origin) = comment.map_or((&text[..], previous), |at| (&text[..at], &text[at + 2..]));
+            if ORIGINS.iter().any(|known| origin.starts_with(known)) {
+                let (header, key, value) = (header.to_owned(), key.to_owned(), value.to_owned());
+                rows.push(ScenarioRow { header, key, value, is_assumed: origin.starts_with("# assumed: ") });
+            }
+        }
+        previous = line;
+    }
+    // Without this check, a row that the parser missed would pass for a key that is not set.
+    let assumed = rows.iter().filter(|row| row.is_assumed).count();
+    let (counts, text) = (imported.counts, &imported.scenario);
+    assert_eq!(
+        (assumed, rows.len()),
+        (counts.guessed, counts.guessed + counts.taken + text.matches("# set by ").count())
+    );
+    rows
+}
+
+/// Returns the first value of `key` in the tables with this header.
+fn scenario_value(imported: &Imported, header: &str, key: &str) -> Option<String> {
+    scenario_rows(imported).into_iter().find(|row| row.header == header && row.key == key).map(|row| row.value)
+}
+
+/// Imports `manifests` and returns the value of a key of `[app.web]`, or `unset`.
+fn imported_web_value(manifests: &str, key: &str) -> String {
+    scenario_value(&import_yaml_text(manifests), "[app.web]", key).unwrap_or_else(|| "unset".to_owned())
+}
+
+/// A document in flow style; `other_fields` holds its other top-level fields.
+fn flow_style_manifest(api_version: &str, kind: &str, metadata: &str, other_fields: &str) -> String {
+    format!("---\n{{apiVersion: {api_version}, kind: {kind}, metadata: {{{metadata}}}, {other_fields}}}\n")
+}
+
+/// Whether a key of `[app.web]` has an assumed value.
+fn is_web_key_assumed(imported: &Imported, key: &str) -> bool {
+    scenario_rows(imported).iter().any(|row| row.header == "[app.web]" && row.key == key && row.is_assumed)
+}
+
+/// Whether a field is listed as not simulated.
+fn lists_field_as_unsupported(imported: &Imported, field: &str) -> bool {
+    // Each comment has the form `# not simulated: FIELD (FILE:LINE): REASON`.
+    let mut comments = imported.scenario.lines().filter_map(|line| line.strip_prefix("# not simulated: "));
+    comments.any(|comment| comment.split_once("): ").unwrap().0.rsplit_once(" (").unwrap().0.contains(field))
+}
+
+/// Returns the manifest of a Deployment `web` with these pod spec fields and these extra lines in its `spec`.
+fn deployment_yaml(pod_spec: &str, spec: &str) -> String {
+    workload_yaml("Deployment", pod_spec, spec)
+}
+
+fn workload_yaml(kind: &str, pod_spec: &str, spec: &str) -> String {
+    let container = if pod_spec.contains("containers:") { "" } else { "containers: [{name: web, image: shop/web}]" };
+    let comma = if pod_spec.is_empty() || container.is_empty() { "" } else { ", " };
+    format!(
+        "---\napiVersion: apps/v1\nkind: {kind}\nmetadata: {{name: web}}\n\
+         spec:\n  selector: {{matchLabels: {{app: web}}}}\n{spec}  \
+         template:\n    metadata: {{labels: {{app: web}}}}\n    spec: {{{pod_spec}{comma}{container}}}\n"
+    )
+}
+
+/// Returns the manifest of a Service that selects `web`, with these extra fields in its `spec`.
+fn service_yaml(spec: &str) -> String {
+    format!("---\napiVersion: v1\nkind: Service\nmetadata: {{name: web}}\nspec: {{selector: {{app: web}}{spec}}}\n")
+}

@@ -1,0 +1,45 @@
+//! Tests of the progress updates of a proof.
+
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+use std::sync::atomic::AtomicBool;
+
+use rollproof::prove::{Ask, NoJournal, Work, ask, prove};
+use rollproof::scenario::Scenario;
+use rollproof::statistics::sequential::{Count, RateTest};
+
+#[test]
+fn each_proof_stage_reports_its_name_and_counts_up_to_its_total() {
+    let plan = Scenario::builder("told").version("1.14.10", "1.15.7").strategy("kops-1.15").build().expect("a plan");
+    let kinds = ask::kinds(&["etcd-member-stop".to_owned()]).expect("it is known");
+    let laws = Some(vec!["version-skew"]);
+    let ask =
+        Ask { faults: 2, kinds, laws, seeds: 90, bound: 0.1, confidence: 0.9, statics: false, faults_per_hour: None };
+    let heard = Mutex::new(BTreeMap::<String, Vec<(u64, u64)>>::new());
+    let told = |name: &str, done, of| {
+        heard.lock().expect("nobody panics").entry(name.to_owned()).or_default().push((done, of));
+    };
+    let stop = AtomicBool::new(false);
+    let proof = prove(
+        &plan,
+        &ask,
+        &mut Work { jobs: 2, progress: &told, stop: &stop, over: &|| false, journal: &mut NoJournal },
+    );
+    let proof = proof.expect("a proof");
+    let runs: u64 = proof.stages.iter().map(|stage| stage.tally.runs).sum();
+    assert_eq!(proof.finding, format!("no invariant was violated in {runs} runs with up to 2 injected faults"));
+    let heard = heard.into_inner().expect("nobody panics");
+    let names: Vec<&str> = heard.keys().map(String::as_str).collect();
+    let seeds = ["random runs with 1 fault", "random runs with 2 faults", "random runs without faults"];
+    assert_eq!(names, [&["injecting fault pairs", "injecting single faults"], &seeds[..]].concat());
+    for (name, told) in &heard {
+        assert!(told.is_sorted(), "{name} never goes back: {told:?}");
+    }
+    // The progress bar shows this number as the total of a sampling stage. `cli::output::stages` tests that.
+    let test = RateTest { bound: ask.bound, risk: 1.0 - ask.confidence };
+    let needed = (0..90).find(|&runs| test.decide(Count { failed: 0, runs }).is_some()).expect("fewer seeds suffice");
+    for name in seeds {
+        let (done, _) = heard[name].last().expect("the stage reported progress");
+        assert!(*done >= needed, "{name} ends before its total: {done} of {needed}");
+    }
+}

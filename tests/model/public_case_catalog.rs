@@ -1,0 +1,39 @@
+//! Tests that every published report in the fidelity catalog is described, loads and can fail.
+
+use rollproof::fidelity::public::{PUBLIC, Sample, Variant};
+
+#[test]
+fn case_names_are_unique_and_every_case_is_fully_described() {
+    for (index, case) in PUBLIC.iter().enumerate() {
+        assert!(PUBLIC[..index].iter().all(|other| other.name != case.name), "{}", case.name);
+        for text in [case.about, case.expected, case.source] {
+            assert!(!text.is_empty(), "{}", case.name);
+        }
+        assert!(case.seeds > 0 && !case.variants.is_empty(), "{}", case.name);
+    }
+}
+
+#[test]
+fn every_scenario_variant_of_a_published_report_loads() {
+    for case in PUBLIC {
+        for variant in case.variants {
+            let loaded = case.load(variant);
+            assert!(
+                loaded.is_ok(),
+                "{} {}: {}",
+                case.name,
+                variant.name,
+                loaded.err().map_or_else(String::new, |e| e.to_string())
+            );
+        }
+    }
+}
+
+#[test]
+fn no_published_report_is_matched_by_runs_in_which_nothing_happened() {
+    for case in PUBLIC {
+        let idle = |variant: &Variant| Sample { variant: variant.name, runs: vec![vec![0.0; 8]; 4] };
+        let samples: Vec<Sample> = case.variants.iter().map(idle).collect();
+        assert!(!(case.judge)(&samples).fits, "{}", case.name);
+    }
+}
