@@ -16,6 +16,7 @@ pub(super) enum AliasedArgument {
 }
 
 /// For each name that the command line accepts: the argument it belongs to, the canonical name and its aliases.
+/// `tests/command/options.rs` reads the rows from this file, so each row must stay on one line.
 const ALIASES: &[(AliasedArgument, &str, &[&str])] = &[
     (ListArg, "invariants", &["laws", "law", "invariant", "properties"]),
     (ListArg, "strategies", &["strategy", "tools", "providers"]),
@@ -76,32 +77,7 @@ fn normalize_term(term: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use clap::ValueEnum;
-
     use super::*;
-    use crate::cli::args::ListCategory;
-    use crate::cli::commands::catalogue;
-
-    #[test]
-    fn every_alias_resolves_to_its_own_existing_name() {
-        let entries = catalogue::entries_of_all_categories(80);
-        let entries: Vec<&str> = entries.iter().map(|entry| entry.name.as_str()).collect();
-        let pages: Vec<&str> = rollproof::guide::PAGES.iter().map(|page| page.name).collect();
-        for (scope, real, aliases) in ALIASES {
-            for alias in *aliases {
-                match scope {
-                    ListArg => {
-                        assert_eq!(
-                            ListCategory::from_str(alias, false).expect(alias),
-                            ListCategory::from_str(real, false).expect(real)
-                        )
-                    }
-                    ShowArg => assert_eq!(resolve_name_or_alias(ShowArg, alias, &entries), Some(*real), "{alias}"),
-                    GuideArg => assert_eq!(resolve_name_or_alias(GuideArg, alias, &pages), Some(*real), "{alias}"),
-                }
-            }
-        }
-    }
 
     #[test]
     fn a_real_name_wins_over_an_alias() {

@@ -201,26 +201,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_run_option_has_an_env_var_in_each_command_that_shares_it() {
-        let root = Args::command();
-        let run = root.find_subcommand("run").expect("run is a command");
-        let options: Vec<&str> = root.get_arguments().chain(run.get_arguments()).filter_map(Arg::get_long).collect();
-        assert!(options.len() >= 13, "{options:?}");
-        for command in root.get_subcommands().chain([&root]) {
-            for arg in command.get_arguments() {
-                let Some(long) = arg.get_long().filter(|long| options.contains(long)) else { continue };
-                // `import --strict` fails on any assumed value, so `ROLLPROOF_STRICT` must not turn it on. `compare
-                // --write` takes different formats from `run --write`.
-                if [("import", "strict"), ("compare", "write")].contains(&(command.get_name(), long)) {
-                    continue;
-                }
-                let variable = format!("ROLLPROOF_{}", long.to_uppercase().replace('-', "_"));
-                assert_eq!(arg.get_env(), Some(variable.as_ref()), "{} --{long}", command.get_name());
-            }
-        }
-    }
-
-    #[test]
     fn overrides_are_split_outside_toml_strings() {
         assert_eq!(split_overrides("a=1; b=[1, 2]\r\n\n c={ d = 3 };"), ["a=1", "b=[1, 2]", "c={ d = 3 }"]);
         for one in

@@ -26,7 +26,7 @@ pub mod safe;
 mod sections;
 #[cfg(feature = "cli")]
 mod terminal;
-#[cfg(test)]
+#[cfg(all(test, feature = "cli"))]
 mod tests;
 
 #[cfg(feature = "cli")]

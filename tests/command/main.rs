@@ -32,6 +32,7 @@ mod prove;
 mod prove_command;
 mod rare;
 mod released;
+mod reports;
 mod runbooks;
 mod scope;
 mod shards;

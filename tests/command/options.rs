@@ -324,3 +324,106 @@ fn advise_patches_manifests_read_from_stdin() {
     let refused = workspace.run_with_stdin("advise - --patch refused", &[], SCENARIO_TOML);
     assert!(refused.code == Some(2) && refused.stderr.contains("the input is a scenario"), "{}", refused.stderr);
 }
+
+#[test]
+fn clap_definitions_are_consistent() {
+    // Generating completions calls `clap::Command::build` on every subcommand, as `Command::debug_assert` does.
+    let finished = WorkingDir::new().run("completions bash", &[]);
+    assert_eq!(finished.code, Some(0), "{}", finished.stderr);
+}
+
+#[test]
+fn run_options_are_parsed() {
+    let dir = WorkingDir::new();
+    let line =
+        "run plan.toml --seed 7 --set app.web.replicas=3 --set name=\"x\" --strategy kops -o json --out o --jobs 2";
+    let quiet = dir.run(&format!("{line} -q"), &[]);
+    assert_eq!(quiet.stderr, "");
+    let result: Value = serde_json::from_str(&quiet.stdout).unwrap();
+    assert_eq!((&result["seed"], &result["strategy"]), (&7.into(), &"kops".into()));
+    let saved: toml::Table = dir.read_first_file_named("o", "scenario.toml").unwrap().parse().unwrap();
+    assert_eq!((saved["name"].as_str(), saved["app"]["web"]["replicas"].as_integer()), (Some("x"), Some(3)));
+    let verbose = dir.run(&format!("{line} -v"), &[]).stderr;
+    assert!(verbose.contains("(2 requested;"), "{verbose}");
+}
+
+/// The long options in a command's help, each with its environment variable.
+fn options_in_help(help: &str) -> Vec<(String, Option<String>)> {
+    let mut entries: Vec<(String, String)> = Vec::new();
+    for line in help.lines() {
+        // Descriptions are indented further than the options themselves.
+        let is_option = line.starts_with("  -") || line.starts_with("      --");
+        if let Some((_, rest)) = line.split_once("--").filter(|_| is_option) {
+            let long = rest.chars().take_while(|c| c.is_ascii_alphanumeric() || *c == '-').collect();
+            entries.push((long, String::new()));
+        }
+        if let Some((_, text)) = entries.last_mut() {
+            text.extend(line.split_whitespace());
+        }
+    }
+    let variable = |text: &str| Some(text.split_once("[env:")?.1.split_once(']')?.0.to_owned());
+    entries.retain(|(long, _)| long != "help" && long != "version");
+    entries.into_iter().map(|(long, text)| (long, variable(&text))).collect()
+}
+
+#[test]
+fn every_run_option_has_an_env_var_in_each_command_that_shares_it() {
+    let dir = WorkingDir::new();
+    let help = |command: &str| dir.stdout(&format!("{command} --help"), &[]);
+    let options: Vec<String> = options_in_help(&help("run")).into_iter().map(|(long, _)| long).collect();
+    assert!(options.len() >= 13, "{options:?}");
+    // The completion script has a case label for every subcommand, wherever the help lists it.
+    let script = dir.stdout("completions bash", &[]);
+    let labels = script.lines().filter_map(|line| line.trim().strip_prefix("rollproof,")?.strip_suffix(')'));
+    let commands: Vec<&str> = labels.filter(|command| *command != "help").collect();
+    assert!(commands.len() >= 20, "{commands:?}");
+    for command in commands.into_iter().chain([""]) {
+        for (long, found) in options_in_help(&help(command)).into_iter().filter(|(long, _)| options.contains(long)) {
+            // `import --strict` fails on any assumed value, so `ROLLPROOF_STRICT` must not turn it on. `compare
+            // --write` takes different formats from `run --write`.
+            if [("import", "strict"), ("compare", "write")].contains(&(command, &long)) {
+                continue;
+            }
+            let variable = format!("ROLLPROOF_{}", long.to_uppercase().replace('-', "_"));
+            assert_eq!(found, Some(variable), "{command} --{long}");
+        }
+    }
+}
+
+#[test]
+fn every_alias_resolves_to_its_own_existing_name() {
+    // The table is private, so its rows are read from the source: `(ShowArg, "NAME", &["ALIAS", ...]),`.
+    let (_, table) = include_str!("../../src/cli/aliases.rs").split_once("\nconst ALIASES").unwrap();
+    let rows: Vec<&str> = table.lines().skip(1).take_while(|line| *line != "];").collect();
+    assert!(rows.len() > 30, "{rows:?}");
+    let dir = WorkingDir::new();
+    for row in rows {
+        let command = row.trim().strip_prefix('(').unwrap().split_once("Arg, ").unwrap().0.to_lowercase();
+        let names: Vec<&str> = row.split('"').skip(1).step_by(2).collect();
+        let real = dir.run(&format!("{command} {}", names[0]), &[]);
+        // A note on stderr would mean that the name is not exactly an existing one.
+        assert_eq!((real.code, real.stderr.as_str()), (Some(0), ""), "{row}");
+        for alias in &names[1..] {
+            let aliased = dir.run(&format!("{command} {alias}"), &[]);
+            assert!(aliased.code == Some(0) && aliased.stdout == real.stdout, "{command} {alias}: {}", aliased.stderr);
+        }
+    }
+}
+
+#[test]
+fn run_writes_its_result_files_reproducibly() {
+    let dir = WorkingDir::new();
+    let run = || dir.run("run plan.toml --seed 7 --out o --set name='plan' --set limits.horizon='2m'", &[]);
+    let finished = run();
+    assert_eq!(finished.code, Some(3), "{}{}", finished.stdout, finished.stderr);
+    let folder = std::fs::read_dir(dir.0.path().join("o/plan")).unwrap().next().unwrap().unwrap().path();
+    let read = |name: &str| std::fs::read(folder.join(name)).unwrap();
+    let files = ["result.json", "report.txt", "timeline.svg", "timeline.png", "scenario.toml"];
+    let first = files.map(read);
+    assert_eq!(run().code, Some(3));
+    assert!(first == files.map(read));
+    let back: Value = serde_json::from_slice(&first[0]).unwrap();
+    assert_eq!((&back["seed"], &back["verdict"]), (&7.into(), &"undecided".into()));
+    assert!(first[1].starts_with("? UNDECIDED: ".as_bytes()));
+    assert!(first[2].starts_with(b"<svg") && first[3].starts_with(b"\x89PNG"));
+}

@@ -270,24 +270,3 @@ pub(crate) enum ListCategory {
 pub(crate) fn switch_parser() -> BoolishValueParser {
     BoolishValueParser::new()
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::cli::environment::parse_args_ignoring_env;
-    use clap::CommandFactory;
-
-    #[test]
-    fn clap_definitions_are_consistent() {
-        Args::command().debug_assert();
-    }
-
-    #[test]
-    fn run_options_are_parsed() {
-        let line = "rollproof run plan.toml --seed 7 --set a=1 --set b.c=\"x\" --strategy kops-1.15 -o json --out o --jobs 2 -q";
-        let args = parse_args_ignoring_env(line.split(' ')).expect("it parses");
-        let Command::Run(run) = args.command else { panic!("it is a run") };
-        assert_eq!((run.seed, run.plan.overrides.len(), run.jobs), (7, 2, Some(2)));
-        assert_eq!((args.output, args.quiet), (OutputFormat::Json, true));
-    }
-}

@@ -86,7 +86,7 @@ fn all_category_listings(columns: usize) -> Vec<CategoryListing> {
     ]
 }
 
-pub(crate) fn entries_of_all_categories(columns: usize) -> Vec<ListEntry> {
+fn entries_of_all_categories(columns: usize) -> Vec<ListEntry> {
     all_category_listings(columns).into_iter().flat_map(|category| category.entries).collect()
 }
 

@@ -150,34 +150,11 @@ fn escape_for_terminal(text: &str) -> std::borrow::Cow<'_, str> {
 mod tests {
     use super::*;
     use crate::cli::args::{ManifestSources, ScenarioArgs};
-    use rollproof::observe::trace::Trace;
-    use rollproof::sim::Outcome;
-    use rollproof::sim::outcome::*;
-
-    /// The outcome of a default cluster's upgrade, renamed and marked as having reached the simulated time limit.
-    fn undecided_outcome() -> Outcome {
-        let plan = Scenario::builder("plan").version("1.14.10", "1.15.7").strategy("kops-1.15").build();
-        let mut outcome = plan.expect("it is valid").run(7).expect("it runs");
-        outcome.scenario = ScenarioId { name: "../plan".to_owned(), hash: "abc".to_owned() };
-        (outcome.verdict, outcome.upgrade.result) = (Verdict::Undecided, UpgradeResult::Horizon);
-        outcome
-    }
 
     #[test]
-    fn run_writes_its_result_files_reproducibly() {
+    fn a_scenario_name_cannot_move_the_result_directory_out_of_the_output_directory() {
         let out = tempfile::tempdir().expect("there is room");
         let folder = OutputDir::create_for_run(out.path(), "../plan", "abcdef0123456789", 7).expect("it can be made");
-        let finished = sim::Finished { outcome: undecided_outcome(), trace: Some(Trace::default()) };
-        let read = |name: &str| std::fs::read(folder.path().join(name)).expect("it is there");
-        let files = ["result.json", "report.txt", "timeline.svg", "timeline.png", "scenario.toml"];
-        write_reports(&folder, &finished, "schema = 1").expect("it can be written");
-        let first = files.map(read);
-        write_reports(&folder, &finished, "schema = 1").expect("it can be written again");
-        assert!(first == files.map(read));
-        let back: serde_json::Value = serde_json::from_slice(&first[0]).expect("it is JSON");
-        assert_eq!((&back["seed"], &back["verdict"]), (&7.into(), &"undecided".into()));
-        assert!(first[1].starts_with("? UNDECIDED: ".as_bytes()));
-        assert!(first[2].starts_with(b"<svg") && first[3].starts_with(b"\x89PNG"));
         assert!(folder.path().starts_with(out.path().join("plan")), "{:?}", folder.path());
     }
 

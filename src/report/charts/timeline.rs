@@ -389,34 +389,7 @@ fn legend_rows(outcome: &Outcome, trace: &Trace, data: &TimelineData) -> Vec<(&'
 mod tests {
     use super::*;
     use crate::report::charts::canvas::{DrawPrimitive, TextLabel};
-    use crate::report::tests::fixtures;
-    use crate::sim::outcome::FiredFault;
-
-    fn sample_runs() -> Vec<(&'static str, Outcome, Trace)> {
-        let (mut outcome, trace) = fixtures::large_cluster();
-        let fault = |at_s| FiredFault {
-            is_recurring: false,
-            fault: "bad-image at web".to_owned(),
-            at_s,
-            times: 1,
-            during_upgrade: true,
-        };
-        outcome.faults_fired = [0.0, 0.0, 900.0, 16_000.0, 31_000.0, 32_000.0].map(fault).into();
-        vec![
-            ("book", fixtures::passing_outcome(), fixtures::small_trace()),
-            ("lossy", fixtures::refuted_outcome(), fixtures::lossy_trace()),
-            ("fleet", outcome, trace),
-            ("empty", fixtures::passing_outcome(), Trace::default()),
-        ]
-    }
-
-    #[test]
-    fn rendering_a_run_twice_gives_identical_bytes() {
-        for (name, outcome, trace) in sample_runs() {
-            assert_eq!(svg(&outcome, &trace), svg(&outcome, &trace), "{name}");
-            assert!(png(&outcome, &trace).expect("it draws") == png(&outcome, &trace).expect("it draws"), "{name}");
-        }
-    }
+    use crate::report::tests::fixtures::sample_runs;
 
     #[test]
     fn text_labels_neither_overlap_nor_extend_past_the_image() {
@@ -460,33 +433,10 @@ mod tests {
     }
 
     #[test]
-    fn markup_in_names_is_escaped_in_the_svg() {
-        let (mut outcome, mut trace) = (fixtures::refuted_outcome(), fixtures::lossy_trace());
-        outcome.scenario.name = "<script>alert(1)</script>\u{1b}[31m".to_owned();
-        for label in trace.names.nodes.iter_mut().chain(trace.names.apps.iter_mut()) {
-            *label = format!("</svg><b>\u{202e}{label}");
-        }
-        let svg = svg(&outcome, &trace).expect("it draws");
-        assert!(!svg.contains("<script") && !svg.contains("<b>") && !svg.contains(['\u{1b}', '\u{202e}']), "{svg}");
-        assert_eq!(svg.matches("</svg>").count(), 1);
-    }
-
-    #[test]
     fn time_axis_has_at_most_twelve_ticks_at_round_intervals() {
         for seconds in [3.0, 61.0, 1900.0, 32_000.0, 1e6, 1e9] {
             assert!(seconds / tick_interval(seconds) <= 12.0, "{seconds}");
         }
         assert_eq!((tick_interval(1900.0), tick_interval(61.0)), (300.0, 10.0));
-    }
-
-    #[test]
-    #[ignore = "writes drawings to target/look, for people to look at"]
-    fn write_sample_timelines() {
-        let dir = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("target/look");
-        std::fs::create_dir_all(&dir).expect("the folder can be made");
-        for (name, outcome, trace) in sample_runs() {
-            std::fs::write(dir.join(format!("{name}.png")), png(&outcome, &trace).expect("it draws")).expect("written");
-            std::fs::write(dir.join(format!("{name}.svg")), svg(&outcome, &trace).expect("it draws")).expect("written");
-        }
     }
 }

@@ -34,34 +34,3 @@ fn probe_summary_line(label: &str, probe_stats: &ProbeFigures) -> String {
     }
     said
 }
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeMap;
-
-    use super::*;
-    use crate::report::terminal::text::{Style, render};
-    use crate::report::tests::fixtures;
-
-    #[test]
-    fn probes_section_appears_only_with_synthetic_probes() {
-        let mut outcome = fixtures::passing_outcome();
-        assert!(!render(&outcome, None, &Style::default()).contains("PROBES"));
-        let figures = ProbeFigures {
-            sent: 150,
-            ok: 98,
-            failed: 52,
-            longest_ok_gap_s: Some([1.1503, 19.999]),
-            failed_sent_s: Some([20.016, 21.123]),
-            fail_after_s: 7.0002,
-            ..ProbeFigures::default()
-        };
-        let targets = BTreeMap::from([("master-1".to_owned(), figures)]);
-        outcome.probes = BTreeMap::from([("puts".to_owned(), targets)]);
-        let page = render(&outcome, None, &Style::default());
-        let section = "PROBES  1 synthetic probe\n  puts to master-1: 150 sent, 52 failed";
-        assert!(page.contains(section), "{page}");
-        let unwrapped = page.split_whitespace().collect::<Vec<_>>().join(" ");
-        assert!(unwrapped.contains("longest gap between successes 1.150 s (starting at 19.999 s)"), "{page}");
-    }
-}

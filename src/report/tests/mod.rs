@@ -1,3 +1,67 @@
 //! Test data that the reports share.
 
+#[path = "../../../tests/common/report_fixtures.rs"]
 pub(super) mod fixtures;
+
+use std::collections::BTreeMap;
+
+use crate::sim::outcome::*;
+
+/// An empty outcome for the fixtures to fill in.
+fn base_outcome() -> Outcome {
+    Outcome {
+        schema: 1,
+        scenario: ScenarioId { name: String::new(), hash: String::new() },
+        model_version: String::new(),
+        seed: 1,
+        strategy: String::new(),
+        presets: Vec::new(),
+        never_struck: Vec::new(),
+        faults_fired: Vec::new(),
+        existing_problems: Vec::new(),
+        scaled_to_zero: Vec::new(),
+        impact: Default::default(),
+        verdict: Verdict::Holds,
+        reasons: Vec::new(),
+        findings: Vec::new(),
+        safe_workloads: Vec::new(),
+        workloads: BTreeMap::new(),
+        caveats: Default::default(),
+        next: Vec::new(),
+        next_command: Vec::new(),
+        upgrade: Upgrade {
+            result: UpgradeResult::Completed,
+            seconds: 0.0,
+            blocker: None,
+            outdated_nodes: 0,
+            rolled_back: false,
+            rollback_s: None,
+            maintenance_windows: None,
+            steps: Vec::new(),
+            remarks: Vec::new(),
+            commands: Vec::new(),
+            pdb_block: None,
+            runbook_stop: None,
+        },
+        requests: Requests::default(),
+        etcd: None,
+        applications: BTreeMap::new(),
+        restores: Vec::new(),
+        api: ApiFigures::default(),
+        probes: BTreeMap::new(),
+        pods: PodFigures::default(),
+        cost: Cost::default(),
+        peak_extra_nodes: 0,
+        extra_cost: None,
+        final_nodes: Vec::new(),
+        skew_violations: 0,
+        pdb_violations: 0,
+        events: 0,
+        sim_seconds: 0.0,
+        digest: String::new(),
+    }
+}
+
+fn base_fired_fault() -> FiredFault {
+    FiredFault { fault: String::new(), at_s: 0.0, times: 0, during_upgrade: false, is_recurring: false }
+}

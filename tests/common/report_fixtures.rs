@@ -1,15 +1,18 @@
 //! Test fixtures: synthetic runs of a six-node cluster and a 500-node cluster. The numbers are plausible but not
 //! simulated.
+//!
+//! The library's unit tests and `tests/command` both compile this file. Only the library can construct an `Outcome` or
+//! a `FiredFault`, so the parent module provides `base_outcome` and `base_fired_fault`.
 
 use std::collections::BTreeMap;
 
-use crate::base::{Id, Span, Time, Version};
-use crate::observe::trace::{Record, Trace};
-use crate::sim::Outcome;
-use crate::sim::outcome::*;
-use crate::world::ids::{AppId, GroupId, MasterId, NodeId, PodId};
-use crate::world::messages::fact::{Fact, Loss};
-use crate::world::store::NodeReady;
+use rollproof::base::{Id, Span, Time, Version};
+use rollproof::observe::trace::{Record, Trace};
+use rollproof::sim::Outcome;
+use rollproof::sim::outcome::*;
+use rollproof::world::ids::{AppId, GroupId, MasterId, NodeId, PodId};
+use rollproof::world::messages::fact::{Fact, Loss};
+use rollproof::world::store::NodeReady;
 
 const OLD_VERSION: Version = Version::new(1, 14, 10);
 const NEW_VERSION: Version = Version::new(1, 15, 7);
@@ -56,72 +59,28 @@ fn small_cluster_steps() -> Vec<Step> {
 /// The outcome of an upgrade that completes without losing requests.
 pub(crate) fn passing_outcome() -> Outcome {
     let sent = 1_204_331;
-    Outcome {
-        schema: 1,
-        scenario: ScenarioId { name: "book-ch18".to_owned(), hash: "3f9a52c07be14d88".to_owned() },
-        model_version: "1".to_owned(),
-        seed: 1,
-        strategy: "kops-1.15".to_owned(),
-        presets: Vec::new(),
-        never_struck: Vec::new(),
-        faults_fired: Vec::new(),
-        existing_problems: Vec::new(),
-        scaled_to_zero: Vec::new(),
-        impact: Default::default(),
-        verdict: Verdict::Holds,
-        reasons: Vec::new(),
-        findings: Vec::new(),
-        safe_workloads: Vec::new(),
-        workloads: BTreeMap::new(),
-        caveats: crate::sim::caveats::Caveats::default(),
-        next: Vec::new(),
-        next_command: Vec::new(),
-        upgrade: Upgrade {
-            result: UpgradeResult::Completed,
-            seconds: 1832.0,
-            blocker: None,
-            outdated_nodes: 0,
-            rolled_back: false,
-            rollback_s: None,
-            maintenance_windows: None,
-            steps: small_cluster_steps(),
-            remarks: Vec::new(),
-            commands: Vec::new(),
-            pdb_block: None,
-            runbook_stop: None,
-        },
-        requests: Requests {
-            sent,
-            ok: sent - 3,
-            in_flight: 3,
-            attempts: sent,
-            by_app: BTreeMap::from([(
-                "web".to_owned(),
-                Share { sent, ok: sent - 3, in_flight: 3, ..Share::default() },
-            )]),
-            latency_s: Latency { p50: 0.021, p99: 0.094, max: 0.61 },
-            ..Requests::default()
-        },
-        etcd: Some(EtcdFigures { leader_changes: 2, no_leader_s: 2.4, min_members: 2, ..EtcdFigures::default() }),
-        applications: std::collections::BTreeMap::new(),
-        restores: Vec::new(),
-        api: ApiFigures { degraded_s: 31.0, errors: 14, ..ApiFigures::default() },
-        probes: BTreeMap::new(),
-        pods: PodFigures {
-            moves: 9,
-            max_moves_of_one: 2,
-            min_ready: BTreeMap::from([("web".to_owned(), 4), ("db".to_owned(), 2)]),
-        },
-        cost: Cost::default(),
-        peak_extra_nodes: 0,
-        extra_cost: None,
-        final_nodes: Vec::new(),
-        skew_violations: 0,
-        pdb_violations: 0,
-        events: 48_211,
-        sim_seconds: 1900.0,
-        digest: "0123456789abcdef0123456789abcdef".to_owned(),
-    }
+    let mut outcome = super::base_outcome();
+    outcome.schema = 1;
+    outcome.scenario = ScenarioId { name: "book-ch18".to_owned(), hash: "3f9a52c07be14d88".to_owned() };
+    outcome.model_version = "1".to_owned();
+    outcome.seed = 1;
+    outcome.strategy = "kops-1.15".to_owned();
+    outcome.verdict = Verdict::Holds;
+    outcome.upgrade.result = UpgradeResult::Completed;
+    outcome.upgrade.seconds = 1832.0;
+    outcome.upgrade.steps = small_cluster_steps();
+    let requests = &mut outcome.requests;
+    (requests.sent, requests.ok, requests.in_flight, requests.attempts) = (sent, sent - 3, 3, sent);
+    requests.by_app.insert("web".to_owned(), Share { sent, ok: sent - 3, in_flight: 3, ..Share::default() });
+    requests.latency_s = Latency { p50: 0.021, p99: 0.094, max: 0.61 };
+    outcome.etcd = Some(EtcdFigures { leader_changes: 2, no_leader_s: 2.4, min_members: 2, ..EtcdFigures::default() });
+    (outcome.api.degraded_s, outcome.api.errors) = (31.0, 14);
+    let min_ready = BTreeMap::from([("web".to_owned(), 4), ("db".to_owned(), 2)]);
+    outcome.pods = PodFigures { moves: 9, max_moves_of_one: 2, min_ready };
+    outcome.events = 48_211;
+    outcome.sim_seconds = 1900.0;
+    outcome.digest = "0123456789abcdef0123456789abcdef".to_owned();
+    outcome
 }
 
 /// The outcome of the same upgrade without a preStop hook, which loses requests.
@@ -154,26 +113,6 @@ pub(crate) fn refuted_outcome() -> Outcome {
     requests.by_cause = by_cause.clone();
     let web = requests.by_app.get_mut("web").expect("there is such an app");
     *web = Share { ok: web.ok - 41, lost: 41, exposed_s: 12.3, by_cause, ..web.clone() };
-    outcome
-}
-
-/// The outcome of an upgrade whose drain is blocked forever by a PodDisruptionBudget.
-pub(crate) fn stalled_outcome() -> Outcome {
-    let mut outcome = passing_outcome();
-    outcome.verdict = Verdict::Refuted;
-    outcome.upgrade.result = UpgradeResult::Stalled;
-    outcome.upgrade.pdb_block = Some(PdbBlock::Exhausted);
-    outcome.upgrade.blocker =
-        Some("PodDisruptionBudget db blocks eviction of pod db-0 (1 of 1 healthy, 1 needed)".to_owned());
-    let text = "error when evicting pod \"db-0\" (will retry after 5s)".to_owned();
-    outcome.upgrade.remarks =
-        (0..30_u32).map(|n| Remark { at_s: 966.0 + 5.0 * f64::from(n), text: text.clone() }).collect();
-    outcome.upgrade.steps.truncate(20);
-    if let Some(last) = outcome.upgrade.steps.last_mut() {
-        last.end_s = None;
-    }
-    let (law, message) = ("completion".to_owned(), "The drain of nodes-1 waits for a budget for ever.".to_owned());
-    outcome.reasons = vec![Reason { law, at_s: 1534.0, message, cause: vec!["935.000 s drain of nodes-1".to_owned()] }];
     outcome
 }
 
@@ -335,4 +274,21 @@ pub(crate) fn large_cluster() -> (Outcome, Trace) {
     outcome.sim_seconds = 32_000.0;
     debug_assert_eq!(nodes[0].index(), 3);
     (outcome, builder.finish(32_000.0))
+}
+
+/// Named runs that exercise every part of the timeline chart.
+pub(crate) fn sample_runs() -> Vec<(&'static str, Outcome, Trace)> {
+    let (mut outcome, trace) = large_cluster();
+    let fault = |at_s| {
+        let mut fault = super::base_fired_fault();
+        (fault.fault, fault.at_s, fault.times, fault.during_upgrade) = ("bad-image at web".to_owned(), at_s, 1, true);
+        fault
+    };
+    outcome.faults_fired = [0.0, 0.0, 900.0, 16_000.0, 31_000.0, 32_000.0].map(fault).into();
+    vec![
+        ("book", passing_outcome(), small_trace()),
+        ("lossy", refuted_outcome(), lossy_trace()),
+        ("fleet", outcome, trace),
+        ("empty", passing_outcome(), Trace::default()),
+    ]
 }

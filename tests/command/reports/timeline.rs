@@ -1,0 +1,36 @@
+//! Tests of the timeline chart as SVG and PNG.
+
+use rollproof::report::timeline::{png, svg};
+
+use super::fixtures::{self, sample_runs};
+
+#[test]
+fn rendering_a_run_twice_gives_identical_bytes() {
+    for (name, outcome, trace) in sample_runs() {
+        assert_eq!(svg(&outcome, &trace), svg(&outcome, &trace), "{name}");
+        assert!(png(&outcome, &trace).expect("it draws") == png(&outcome, &trace).expect("it draws"), "{name}");
+    }
+}
+
+#[test]
+fn markup_in_names_is_escaped_in_the_svg() {
+    let (mut outcome, mut trace) = (fixtures::refuted_outcome(), fixtures::lossy_trace());
+    outcome.scenario.name = "<script>alert(1)</script>\u{1b}[31m".to_owned();
+    for label in trace.names.nodes.iter_mut().chain(trace.names.apps.iter_mut()) {
+        *label = format!("</svg><b>\u{202e}{label}");
+    }
+    let svg = svg(&outcome, &trace).expect("it draws");
+    assert!(!svg.contains("<script") && !svg.contains("<b>") && !svg.contains(['\u{1b}', '\u{202e}']), "{svg}");
+    assert_eq!(svg.matches("</svg>").count(), 1);
+}
+
+#[test]
+#[ignore = "writes drawings to target/look, for people to look at"]
+fn write_sample_timelines() {
+    let dir = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("target/look");
+    std::fs::create_dir_all(&dir).expect("the folder can be made");
+    for (name, outcome, trace) in sample_runs() {
+        std::fs::write(dir.join(format!("{name}.png")), png(&outcome, &trace).expect("it draws")).expect("written");
+        std::fs::write(dir.join(format!("{name}.svg")), svg(&outcome, &trace).expect("it draws")).expect("written");
+    }
+}

@@ -1,0 +1,38 @@
+//! Tests that the text reports adapt to the terminal width.
+
+use rollproof::lab::{CATALOG, Progress, State};
+use rollproof::prove::checks::Finding;
+use rollproof::report::look::Look;
+use rollproof::report::{class_text, explain_text, findings_text, lab_text};
+
+use super::fixtures;
+
+#[test]
+fn text_reports_fit_and_fill_the_terminal_width() {
+    let words = "what is so and why it matters, in more words than fit into one line of a window, however wide it is ";
+    let finding = Finding { rule: "single-replica", message: words.repeat(2), help: words.to_owned() };
+    let student = |number| Progress {
+        student: "ann".to_owned(),
+        folder: format!("ann/{number}"),
+        lab: Some(number),
+        state: State::Open,
+        hints: 1,
+    };
+    for columns in [60, 80, 120] {
+        let look = Look { color: false, columns };
+        let solved: Vec<_> = CATALOG.iter().enumerate().map(|(place, lab)| ((place + 1, *lab), true)).collect();
+        let mut pages = vec![
+            lab_text::list(look),
+            lab_text::answers(&solved, look),
+            lab_text::hint((1, 3), words, look),
+            class_text::page(&[student(1), student(2)], look),
+            findings_text::render_within(std::slice::from_ref(&finding), columns),
+            explain_text::render(&fixtures::refuted_outcome(), &[], look),
+        ];
+        pages.extend(solved.iter().map(|(lab, _)| lab_text::begin(*lab, "lab-1", "plan.toml", look)));
+        let widest = |page: &String| page.lines().map(|line| line.chars().count()).max().unwrap_or_default();
+        let too_wide: Vec<&String> = pages.iter().filter(|page| widest(page) > columns).collect();
+        assert!(too_wide.is_empty(), "{columns}: {too_wide:?}");
+        assert!(widest(&pages[1]) > columns - 12, "{columns}: {}", pages[1]);
+    }
+}
