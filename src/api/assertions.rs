@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use crate::base::Collect;
 use crate::config::escaped;
 use crate::{Finding, Outcome, Proof, Verdict};
 
@@ -44,7 +45,7 @@ impl Outcome {
         ensure_verdict_passes(
             self.verdict,
             &format!("the run with seed {}", self.seed),
-            reasons.collect(),
+            reasons.collect_vec(),
             &self.findings,
         )
     }
@@ -60,7 +61,7 @@ impl Proof {
         ensure_verdict_passes(
             self.verdict,
             "the upgrade",
-            [self.finding.clone()].into_iter().chain(open).collect(),
+            [self.finding.clone()].into_iter().chain(open).collect_vec(),
             &self.findings,
         )
     }

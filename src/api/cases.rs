@@ -10,6 +10,7 @@ use proptest::strategy::{BoxedStrategy, Union};
 
 use super::parts::{App, Fault, Pool, Traffic};
 use super::{Problems, ScenarioBuilder};
+use crate::base::Collect;
 use crate::scenario::{self, Scenario, document};
 use crate::sim::{InternalError, Outcome};
 
@@ -40,7 +41,7 @@ impl Case {
     /// # Errors
     /// Returns every problem in the modified scenario.
     pub fn with(&self, changes: &[&str]) -> Result<Case, Problems> {
-        let changes: Vec<String> = changes.iter().map(|change| (*change).to_owned()).collect();
+        let changes = changes.iter().map(|change| (*change).to_owned()).collect_vec();
         let scenario = scenario::parse_with("case.toml", &self.toml(), (&changes, None), &self.scenario.own)?;
         Ok(Case { scenario, seed: self.seed })
     }
@@ -192,9 +193,9 @@ pub fn variations(scenario: &Scenario) -> BoxedStrategy<ScenarioBuilder> {
     let pods = apps().filter(|app| app.replicas > 0).map(|app| format!("{}-0", app.name));
     let base = scenario.to_builder();
     let changes = (
-        optional_choice_strategy(larger.collect()),
-        optional_choice_strategy(slower.collect()),
-        optional_choice_strategy(pods.collect()),
+        optional_choice_strategy(larger.collect_vec()),
+        optional_choice_strategy(slower.collect_vec()),
+        optional_choice_strategy(pods.collect_vec()),
         1..=15_u32,
     );
     changes

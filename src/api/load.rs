@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
+use crate::base::Collect;
 use crate::config::{Place, Problem};
 use crate::import::{self, Imported, Input, Message};
 use crate::{ImportOptions, Scenario, ScenarioError, scenario};
@@ -45,7 +46,8 @@ impl Scenario {
     /// # Errors
     /// Returns every problem in the manifests, each with its location.
     pub fn from_manifests(paths: &[impl AsRef<Path>], options: &ImportOptions) -> Result<Scenario, ImportError> {
-        let input = Input { paths: paths.iter().map(|path| path.as_ref().to_owned()).collect(), ..Input::default() };
+        let input =
+            Input { paths: paths.iter().map(|path| path.as_ref().to_owned()).collect_vec(), ..Input::default() };
         let imported = import::import(&input.read(&mut std::io::empty(), &AtomicBool::new(false))?, options)?;
         let mut scenario = Scenario::from_import(&imported, &[], None)?;
         scenario.warnings.extend(imported.warnings().map(warning_from_import_message));

@@ -5,7 +5,7 @@
 
 use std::sync::atomic::AtomicBool;
 
-use crate::base::Span;
+use crate::base::{Collect, Span};
 use crate::scenario::{Refused, Scenario};
 use crate::sim::outcome::Upgrade;
 use crate::sim::runbook::{ClusterStatus, CommandResult, simulate_runbook_commands};
@@ -108,7 +108,7 @@ impl Session {
         }
         starts.push(text.len());
         self.runbook_header = text[..starts[0]].to_owned();
-        self.runbook_entries = starts.windows(2).map(|pair| text[pair[0]..pair[1]].to_owned()).collect();
+        self.runbook_entries = starts.windows(2).map(|pair| text[pair[0]..pair[1]].to_owned()).collect_vec();
         Ok(())
     }
 
@@ -155,7 +155,7 @@ impl Session {
         let SimulatedRunbook { upgrade, status, .. } =
             last_trial.map_or_else(|| self.simulate_runbook(RUNBOOK_NAME_IN_ERRORS, &text, stop), Ok)?;
         self.runbook_entries.extend((text.len() > start).then(|| text[start..].to_owned()));
-        let commands = upgrade.commands.into_iter().filter(|command| command.line >= first_line).collect();
+        let commands = upgrade.commands.into_iter().filter(|command| command.line >= first_line).collect_vec();
         Ok(Reply { commands, timed_out, status })
     }
 

@@ -1,5 +1,6 @@
 //! Basic value types: time, IDs, quantities and versions. This is the lowest layer and models no cluster behaviour.
 
+mod collect;
 mod copy_on_write;
 pub mod id;
 pub(crate) mod id_set;
@@ -14,11 +15,12 @@ pub(crate) mod vec_growth;
 pub mod version;
 pub(crate) mod words;
 
+pub(crate) use collect::Collect;
 pub(crate) use copy_on_write::CopyOnWrite;
 pub use id::{Id, IdVec};
 pub(crate) use id_set::IdSet;
 pub use name::Name;
-pub(crate) use ordering::{CollectBTreeMap, CollectBTreeSet, DynSort};
+pub(crate) use ordering::DynSort;
 pub use pages::Pages;
 pub use pool::Pool;
 pub use quantity::{IntOrPercent, Rate, Ratio};

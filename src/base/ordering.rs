@@ -1,10 +1,8 @@
 //! Sorting for code that is not hot, with one compiled copy of the algorithm.
 //!
-//! The standard library compiles its whole sort, about 9 kB of machine code, again for every closure, and again for
-//! every iterator that is collected into a `BTreeMap` or `BTreeSet`. Those copies would lengthen every build.
+//! The standard library compiles its whole sort, about 9 kB of machine code, again for every closure.
 
 use std::cmp::Ordering;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// Stable sorts with the same results as `sort`, `sort_by` and `sort_by_key`, but less machine code. They allocate and
 /// call the comparator through a pointer.
@@ -52,42 +50,18 @@ fn swaps_to_sort(len: usize, compare: &mut dyn FnMut(usize, usize) -> Ordering) 
     swaps
 }
 
-/// Collects pairs into a `BTreeMap` without compiling a sort. As with `collect`, the last value of a key wins.
-pub(crate) trait CollectBTreeMap<K: Ord, V>: Iterator<Item = (K, V)> + Sized {
-    fn collect_map(self) -> BTreeMap<K, V> {
-        let mut map = BTreeMap::new();
-        map.extend(self);
-        map
-    }
-}
-
-impl<K: Ord, V, I: Iterator<Item = (K, V)>> CollectBTreeMap<K, V> for I {}
-
-/// Collects values into a `BTreeSet` without compiling a sort.
-pub(crate) trait CollectBTreeSet<T: Ord>: Iterator<Item = T> + Sized {
-    fn collect_set(self) -> BTreeSet<T> {
-        let mut set = BTreeSet::new();
-        set.extend(self);
-        set
-    }
-}
-
-impl<T: Ord, I: Iterator<Item = T>> CollectBTreeSet<T> for I {}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     proptest::proptest! {
         #[test]
-        fn dyn_sorts_and_collect_map_match_the_standard_library(keys in proptest::collection::vec(0..8_u8, 0..60)) {
+        fn dyn_sort_is_stable_like_the_standard_sort(keys in proptest::collection::vec(0..8_u8, 0..60)) {
             let pairs: Vec<(u8, usize)> = keys.into_iter().zip(0..).collect();
             let (mut cold, mut standard) = (pairs.clone(), pairs.clone());
             cold.dyn_sort_by_key(|(key, _)| *key);
             standard.sort_by_key(|(key, _)| *key);
             proptest::prop_assert_eq!(cold, standard);
-            proptest::prop_assert_eq!(pairs.iter().collect_set(), BTreeSet::from_iter(&pairs));
-            proptest::prop_assert_eq!(pairs.iter().copied().collect_map(), BTreeMap::from_iter(pairs));
         }
     }
 }

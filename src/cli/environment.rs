@@ -14,7 +14,7 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, CommandFactory, FromArgMatches};
 
 use super::args::{Args, Command, KUBE_CONTEXT_ENV_VAR, SET_OPTION_ENV_VAR, ScenarioArgs, switch_parser};
-use crate::base::{CollectBTreeMap, CollectBTreeSet};
+use crate::base::Collect;
 use crate::cli::input::plan::input_is_scenario;
 
 /// Pairs of argument ids: the first argument's environment variable is ignored when the second argument is on the
@@ -64,7 +64,7 @@ pub(crate) fn parse() -> Result<ParsedArgs, UsageError> {
     })?;
     let given = ids_given_on_command_line(&typed);
     let used = env_vars_in_use(typed.subcommand_name(), &given);
-    let failed = |error| UsageError { error, env_vars_in_use: used.values().cloned().collect() };
+    let failed = |error| UsageError { error, env_vars_in_use: used.values().cloned().collect_vec() };
     let is_for_clap =
         |arg: &Arg| used.contains_key(arg.get_id().as_str()) && arg.get_env() != Some(SET_OPTION_ENV_VAR.as_ref());
     let command = map_args(invoked_command(), &|arg| if is_for_clap(&arg) { arg } else { arg.env(None) });
@@ -84,7 +84,7 @@ pub(crate) fn parse() -> Result<ParsedArgs, UsageError> {
         plan.sources.profiles.retain(|_| given.contains("profiles"));
         plan.sources.render &= given.contains("render");
     }
-    let scenario_variables = SCENARIO_OPTIONS.iter().filter_map(|id| used.get(*id).cloned()).collect();
+    let scenario_variables = SCENARIO_OPTIONS.iter().filter_map(|id| used.get(*id).cloned()).collect_vec();
     Ok(ParsedArgs { args, scenario_variables })
 }
 
@@ -195,7 +195,7 @@ fn split_overrides(text: &str) -> Vec<String> {
         };
     }
     overrides.push(&text[start..]);
-    overrides.into_iter().map(str::trim).filter(|setting| !setting.is_empty()).map(str::to_owned).collect()
+    overrides.into_iter().map(str::trim).filter(|setting| !setting.is_empty()).map(str::to_owned).collect_vec()
 }
 
 #[cfg(test)]

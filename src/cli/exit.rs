@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use crate::base::Collect;
 use rollproof::config::Record;
 use rollproof::prove::Failed;
 use rollproof::report::safe::escaped;
@@ -157,9 +158,9 @@ pub(crate) fn search_error_to_failure(failed: Failed) -> Failure {
         }
         Failed::Broken { why, seed, faults, .. } => {
             let fault = |keys: &Vec<(String, String)>| {
-                keys.iter().map(|(key, value)| format!("{key} = {value}")).collect::<Vec<_>>().join(", ")
+                keys.iter().map(|(key, value)| format!("{key} = {value}")).collect_vec().join(", ")
             };
-            let with: Vec<String> = faults.iter().map(fault).collect();
+            let with = faults.iter().map(fault).collect_vec();
             let with = if with.is_empty() { String::new() } else { format!(" with [[fault]] {}", with.join("; ")) };
             Failure::Internal { message: format!("{why}{with}"), seed: Some(seed) }
         }

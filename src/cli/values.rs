@@ -2,6 +2,7 @@
 
 use std::convert::Infallible;
 
+use crate::base::Collect;
 use clap::builder::RangedI64ValueParser;
 use rollproof::base::Span;
 use rollproof::observe::laws::{self, Law};
@@ -27,13 +28,13 @@ pub(super) fn parse_proof_format(name: &str) -> Result<&'static Format, String> 
 
 /// Parses a report format for `compare --write`.
 pub(super) fn parse_comparison_format(name: &str) -> Result<&'static ComparisonFormat, String> {
-    let names: Vec<&str> = compare_formats::CATALOG.iter().map(|format| format.name).collect();
+    let names = compare_formats::CATALOG.iter().map(|format| format.name).collect_vec();
     compare_formats::find(name).ok_or_else(|| format!("valid formats for this command: {}", names.join(", ")))
 }
 
 fn parse_format_matching(name: &str, is_supported: impl Fn(&Format) -> bool) -> Result<&'static Format, String> {
     let names = formats::CATALOG.iter().filter(|format| is_supported(format)).map(|format| format.name);
-    let names = names.collect::<Vec<_>>().join(", ");
+    let names = names.collect_vec().join(", ");
     formats::find(name)
         .filter(|format| is_supported(format))
         .ok_or_else(|| format!("valid formats for this command: {names}"))
@@ -42,7 +43,7 @@ fn parse_format_matching(name: &str, is_supported: impl Fn(&Format) -> bool) -> 
 /// Resolves an invariant's name or alias to its canonical name. An unknown name is returned unchanged, so that `prove`
 /// can suggest the nearest one.
 pub(super) fn parse_invariant_name(term: &str) -> Result<String, Infallible> {
-    let names: Vec<&str> = laws::CATALOG.iter().map(Law::name).collect();
+    let names = laws::CATALOG.iter().map(Law::name).collect_vec();
     Ok(aliases::resolve_name_or_alias(AliasedArgument::ShowArg, term, &names).unwrap_or(term).to_owned())
 }
 

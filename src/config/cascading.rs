@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::diagnostic::{Diagnostics, Place, Problem, Severity, code};
 use super::value::{Table, Value, ValueKind};
-use crate::base::CollectBTreeSet;
+use crate::base::Collect;
 
 /// A section of the file: the index of a top-level key and, optionally, of a table under it, such as one workload under
 /// `app` or one pool under `node_pool`.
@@ -26,13 +26,12 @@ impl Diagnostics {
                 && problem.severity == Severity::Error
                 && of_one_value.binary_search(&at).is_err()
         };
-        let may_follow: Vec<bool> = problems.iter().enumerate().map(may_follow).collect();
+        let may_follow = problems.iter().enumerate().map(may_follow).collect_vec();
         let parts = if may_follow.contains(&true) { sections_by_location(root) } else { BTreeMap::new() };
         let is_mistake = |(problem, follower): &(&Problem, &bool)| !**follower && problem.severity == Severity::Error;
-        let mistakes: BTreeSet<Place> =
+        let mistakes =
             problems.iter().zip(&may_follow).filter(is_mistake).map(|(problem, _)| problem.place).collect_set();
-        let broken: BTreeSet<TopKeyAndSubtableIndex> =
-            mistakes.iter().filter_map(|place| parts.get(place).copied()).collect_set();
+        let broken = mistakes.iter().filter_map(|place| parts.get(place).copied()).collect_set();
         let follows =
             |place: &Place| mistakes.contains(place) || parts.get(place).is_some_and(|part| broken.contains(part));
         let mut told = BTreeSet::new();

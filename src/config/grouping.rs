@@ -1,6 +1,7 @@
 //! Groups diagnostics that report the same mistake in several places, so that it is shown once.
 
 use super::diagnostic::{Place, Problem, Severity};
+use crate::base::Collect;
 
 /// A diagnostic, and the other locations that have the same mistake.
 pub(super) struct ProblemGroup {
@@ -41,7 +42,7 @@ fn mask_names_and_values(message: &str) -> String {
         }
     }
     // Text in double quotes is a value, so drop it.
-    let outside = shape.split('"').step_by(2).collect::<Vec<_>>().join("\"");
+    let outside = shape.split('"').step_by(2).collect_vec().join("\"");
     outside.chars().filter(|c| !c.is_ascii_digit()).collect()
 }
 

@@ -9,7 +9,7 @@ use super::quantity;
 use super::reader::{Reader, backticked_list};
 use super::resource::Resource;
 use super::value::{Key, Value, ValueKind};
-use crate::base::{IntOrPercent, Rate, Ratio, Span, Version};
+use crate::base::{Collect, IntOrPercent, Rate, Ratio, Span, Version};
 use crate::engine::Dist;
 
 /// The value of a key, which may be absent.
@@ -89,7 +89,7 @@ impl<'a> Item<'a> {
             };
         };
         let items = self.items();
-        let names: Vec<&str> = items.iter().filter_map(Item::string).collect();
+        let names = items.iter().filter_map(Item::string).collect_vec();
         if names.is_empty() && items.is_empty() {
             return self.report_invalid("the list must contain at least one name");
         }
@@ -237,7 +237,7 @@ impl<'a> Item<'a> {
 
     /// Reads one of the names in `offered` and returns the value paired with it.
     pub fn choice<T: Clone>(&self, offered: &[(&str, T)]) -> Option<T> {
-        let names: Vec<&str> = offered.iter().map(|(name, _)| *name).collect();
+        let names = offered.iter().map(|(name, _)| *name).collect_vec();
         let ValueKind::String(text) = &self.value?.kind else {
             return self.report_wrong_type(&format!("one of {}", backticked_list(&names)));
         };
@@ -326,7 +326,7 @@ impl<'a> Item<'a> {
         };
         let item =
             |(index, element)| Item::new(Some(element), value.place, format!("{}[{index}]", self.path), self.problems);
-        values.iter().enumerate().map(item).collect()
+        values.iter().enumerate().map(item).collect_vec()
     }
 
     /// Returns a reader for the value, which must be a table.
@@ -346,7 +346,7 @@ impl<'a> Item<'a> {
 
     /// Returns a reader for each table in an array of tables, such as `[[node_pool]]`. Empty if the key is absent.
     pub fn tables(&self) -> Vec<Reader<'a>> {
-        self.items().iter().filter_map(Item::table).collect()
+        self.items().iter().filter_map(Item::table).collect_vec()
     }
 
     /// Returns the entries of a table with user-chosen keys, such as `[app.NAME]`. Empty if the key is absent.

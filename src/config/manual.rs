@@ -7,6 +7,7 @@ use serde_json::{Map, Value as Json, json};
 use super::render::wrap_into_lines;
 use super::settings::{Entry, Kind, Setting, Values};
 use super::value::{Value, ValueKind};
+use crate::base::Collect;
 
 const MANUAL_WIDTH_COLUMNS: usize = 80;
 
@@ -154,7 +155,7 @@ pub fn resolved(values: &Values) -> Vec<String> {
             None => format!("{line}  # default: {}", setting.source),
         }
     };
-    values.settings_with_values().map(line).collect()
+    values.settings_with_values().map(line).collect_vec()
 }
 
 /// Appends a wrapped, indented paragraph. An empty paragraph produces blank space.

@@ -1,5 +1,7 @@
 //! Measures the nesting depth of TOML text in one non-recursive pass, before the text reaches the parser.
 
+use crate::base::Collect;
+
 /// Maximum nesting depth of tables and arrays; a scenario needs six levels. Each bracket, each segment of a dotted key
 /// and each segment of a table header counts as one.
 pub const MAX_DEPTH: usize = 64;
@@ -31,7 +33,7 @@ pub(super) fn enclosing_bracket_offsets(
         }
         open
     };
-    byte_offsets.into_iter().map(&mut answer).collect()
+    byte_offsets.into_iter().map(&mut answer).collect_vec()
 }
 
 /// One nesting level: an unclosed bracket or brace, or the top level of the document.

@@ -7,6 +7,7 @@ use super::source::{SourceId, Sources, floor_char_boundary};
 use super::table::{location_in_source, parse_value};
 use super::value::{Key, Table, Value, ValueKind};
 use super::wildcard;
+use crate::base::Collect;
 
 const MAX_KEY_PATH_SEGMENTS: usize = 32;
 
@@ -55,7 +56,7 @@ impl Override {
 
     /// An override of the value at these keys.
     pub(crate) fn from_keys(keys: &[&Key], value: Value) -> Override {
-        let path = keys.iter().map(|&key| PathSegment { key: key.clone(), is_index: false }).collect();
+        let path = keys.iter().map(|&key| PathSegment { key: key.clone(), is_index: false }).collect_vec();
         Override { path, value }
     }
 
@@ -132,7 +133,7 @@ impl Override {
                 false => items.iter().position(|item| name_key_of_table(item) == Some(segment.key.name.as_str())),
             };
             let Some(index) = found else {
-                let names: Vec<&str> = items.iter().filter_map(name_key_of_table).collect();
+                let names = items.iter().filter_map(name_key_of_table).collect_vec();
                 let key = &segment.key.name;
                 let message = match segment.is_index {
                     true => {

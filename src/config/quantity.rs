@@ -1,6 +1,6 @@
 //! Parsers for human-readable durations, percentages and rates.
 
-use crate::base::{IntOrPercent, Rate, Ratio, Span};
+use crate::base::{Collect, IntOrPercent, Rate, Ratio, Span};
 
 /// Maximum accepted duration: 100 years of 365 days. The sum of a few still fits in 64-bit nanoseconds (584 years).
 pub const LONGEST: Span = Span::secs(100 * 365 * 86_400);
@@ -154,7 +154,7 @@ pub fn is_label(text: &str) -> bool {
 pub fn label_of(text: &str) -> Option<String> {
     let tame = |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '-' };
     let tame: String = text.chars().map(tame).collect();
-    let words: Vec<&str> = tame.split('-').filter(|word| !word.is_empty()).collect();
+    let words = tame.split('-').filter(|word| !word.is_empty()).collect_vec();
     let mut label = words.join("-");
     label.truncate(63);
     label.truncate(label.trim_end_matches('-').len());

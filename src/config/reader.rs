@@ -5,6 +5,7 @@ use super::item::Item;
 use super::nearest::nearest;
 use super::printed::printed_key;
 use super::value::{Key, Table};
+use crate::base::Collect;
 
 /// Maximum number of unknown keys per table that get a suggestion.
 const MAX_SUGGESTIONS: usize = 50;
@@ -116,7 +117,7 @@ impl<'a> Reader<'a> {
         let item = |(key, value): &'a (Key, super::Value)| {
             (key, Item::new(Some(value), self.table.place, self.dotted_path_of(&key.name), self.problems))
         };
-        self.table.entries.iter().map(item).collect()
+        self.table.entries.iter().map(item).collect_vec()
     }
 
     /// Returns the table's source location.
@@ -225,5 +226,5 @@ impl Drop for Reader<'_> {
 
 /// Formats the names in backticks, separated by commas.
 pub(super) fn backticked_list(names: &[&str]) -> String {
-    names.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ")
+    names.iter().map(|name| format!("`{name}`")).collect_vec().join(", ")
 }

@@ -4,6 +4,7 @@ use serde::Serialize;
 
 use super::diagnostic::{Diagnostics, Place, Severity};
 use super::source::Sources;
+use crate::base::Collect;
 
 /// One diagnostic in serializable form. The field names are stable JSON keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -46,7 +47,7 @@ pub fn records(sources: &Sources, problems: &Diagnostics) -> Vec<Record> {
             column: at.map(|(_, column)| column),
         }
     };
-    problems.sorted().into_iter().map(record).collect()
+    problems.sorted().into_iter().map(record).collect_vec()
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use super::diagnostic::{Diagnostics, Place, Problem, Severity};
 use super::escape::{escaped, push_escaped_char};
 use super::grouping::{ProblemGroup, group_similar_problems};
 use super::source::{Source, Sources, TextSpan, floor_char_boundary};
+use crate::base::Collect;
 use crate::base::text_width::{LongWordPolicy, wrap_words};
 
 /// Maximum number of diagnostics shown. The rest are only counted.
@@ -31,7 +32,7 @@ const EXCERPT_CONTEXT_BYTES: usize = 6 * EXCERPT_WIDTH_COLUMNS;
 /// line, for editors and other programs.
 pub fn render(sources: &Sources, problems: &Diagnostics) -> String {
     let each = problems.sorted().into_iter().map(|problem| ProblemGroup { problem, other_locations: Vec::new() });
-    render_problem_groups(sources, problems, &each.collect::<Vec<_>>(), usize::MAX)
+    render_problem_groups(sources, problems, &each.collect_vec(), usize::MAX)
 }
 
 /// Like [`render`], but for an 80-column terminal: wraps long messages and shows a repeated mistake only once.
@@ -90,7 +91,7 @@ fn push_other_locations(text: &mut String, sources: &Sources, other_places: &[Pl
         Place::At(id, span) => sources.get(*id).map(|source| source.line_column(span.start).0.to_string()),
         Place::Whole(_) | Place::Nowhere => None,
     };
-    let lines: Vec<String> = other_places.iter().filter_map(line).take(MAX_LISTED_LINES).collect();
+    let lines = other_places.iter().filter_map(line).take(MAX_LISTED_LINES).collect_vec();
     if other_places.is_empty() {
         return;
     }

@@ -1,5 +1,6 @@
 //! Label selectors, in kubectl's syntax.
 
+use crate::base::Collect;
 use std::fmt;
 use std::str::FromStr;
 
@@ -115,7 +116,7 @@ impl fmt::Display for Selector {
 fn parse_requirement(text: &str) -> Option<LabelRequirement> {
     let list = |text: &str| {
         let inside = text.trim().strip_prefix('(')?.strip_suffix(')')?;
-        Some(inside.split(',').map(|value| value.trim().to_owned()).collect::<Vec<_>>())
+        Some(inside.split(',').map(|value| value.trim().to_owned()).collect_vec())
     };
     let one = |value: &str| vec![value.trim().to_owned()];
     let (key, test) = if let Some((key, values)) = text.split_once(" notin ") {

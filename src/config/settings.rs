@@ -9,7 +9,7 @@ use super::resource::Resource;
 use super::source::Sources;
 use super::table::parse;
 use super::value::Table;
-use crate::base::{IntOrPercent, Rate, Ratio, Span};
+use crate::base::{Collect, IntOrPercent, Rate, Ratio, Span};
 use crate::engine::Dist;
 
 /// The declaration of a named, configurable item, such as an upgrade strategy, a fault kind or a metric.
@@ -113,9 +113,11 @@ impl Kind {
             Kind::IntOrPercent => item.int_or_percent().map(ParsedValue::IntOrPercent),
             Kind::Bool => item.bool().map(ParsedValue::Bool),
             Kind::Text => item.string().map(|text| ParsedValue::Text(text.to_owned())),
-            Kind::Names => item.names().map(|names| ParsedValue::Names(names.into_iter().map(str::to_owned).collect())),
+            Kind::Names => {
+                item.names().map(|names| ParsedValue::Names(names.into_iter().map(str::to_owned).collect_vec()))
+            }
             Kind::Choice(names) => {
-                let offered: Vec<(&str, &'static str)> = names.iter().map(|&name| (name, name)).collect();
+                let offered = names.iter().map(|&name| (name, name)).collect_vec();
                 item.choice(&offered).map(ParsedValue::Choice)
             }
             Kind::Ratio => item.ratio().map(ParsedValue::Ratio),
@@ -155,7 +157,7 @@ impl Kind {
             Kind::Text => "a string".to_owned(),
             Kind::Names => "a name, or a list of names such as [\"a\", \"b\"]".to_owned(),
             Kind::Choice(names) => {
-                format!("one of {}", names.iter().map(|name| format!("\"{name}\"")).collect::<Vec<_>>().join(", "))
+                format!("one of {}", names.iter().map(|name| format!("\"{name}\"")).collect_vec().join(", "))
             }
             Kind::Ratio => "a percentage such as \"25%\", or a number from 0 to 1".to_owned(),
             Kind::Rate => "a rate per second, from 0 to 1000000000".to_owned(),
@@ -183,7 +185,7 @@ pub(super) struct SettingValue {
 /// Reads all of the entry's settings from the table. Absent and invalid ones get their defaults. The caller must read
 /// any other keys and then finish the reader.
 pub fn read(entry: &'static Entry, reader: &mut Reader<'_>) -> Values {
-    Values { entry, fields: entry.settings.iter().map(|setting| setting.read_value_or_default(reader)).collect() }
+    Values { entry, fields: entry.settings.iter().map(|setting| setting.read_value_or_default(reader)).collect_vec() }
 }
 
 impl Setting {
@@ -222,7 +224,7 @@ impl Setting {
 impl Entry {
     /// Returns the default value of every setting.
     pub fn defaults(&'static self) -> Values {
-        Values { entry: self, fields: self.settings.iter().map(Setting::default_setting_value).collect() }
+        Values { entry: self, fields: self.settings.iter().map(Setting::default_setting_value).collect_vec() }
     }
 
     /// Validates the declaration itself and returns its problems: invalid defaults, malformed keys or names, duplicate
@@ -313,7 +315,7 @@ impl Values {
             true => setting.read_value_or_default(reader),
             false => setting.default_setting_value(),
         };
-        Values { entry, fields: entry.settings.iter().map(field).collect() }
+        Values { entry, fields: entry.settings.iter().map(field).collect_vec() }
     }
 
     /// Returns the explicitly set values of `self`, and those of `base` for all other settings. Both must belong to the
@@ -321,7 +323,7 @@ impl Values {
     pub(crate) fn with_unset_values_from(&self, base: &Values) -> Values {
         let fields =
             self.fields.iter().zip(&base.fields).map(|(own, base)| if own.location.is_some() { own } else { base });
-        Values { entry: self.entry, fields: fields.cloned().collect() }
+        Values { entry: self.entry, fields: fields.cloned().collect_vec() }
     }
 
     /// Returns the entry that declares these settings.

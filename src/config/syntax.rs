@@ -10,7 +10,7 @@ use super::nesting;
 use super::source::{SourceId, floor_char_boundary};
 use super::table::location_in_source;
 use super::value::truncate_with_ellipsis;
-use crate::base::DynSort;
+use crate::base::{Collect, DynSort};
 
 /// Maximum number of duplicate keys whose first definition is located. Each one costs another parse.
 const MAX_DUPLICATE_KEYS_TO_LOCATE: usize = 16;
@@ -51,12 +51,12 @@ struct SyntaxError {
 impl SyntaxErrors {
     pub(super) fn from_parser_errors(text: &str, errors: &[Error]) -> SyntaxErrors {
         let start = |error: &Error| error.span().map_or(text.len(), |span| span.start);
-        let mut first: Vec<&Error> = errors.iter().collect();
+        let mut first = errors.iter().collect_vec();
         first.dyn_sort_by_key(|error| start(error));
         first.truncate(MAX_ERRORS);
         let open = nesting::enclosing_bracket_offsets(text, first.iter().map(|error| start(error)));
-        let mut found: Vec<SyntaxError> =
-            first.iter().zip(open).map(|(error, open)| SyntaxError::from_parser_error(text, error, open)).collect();
+        let mut found =
+            first.iter().zip(open).map(|(error, open)| SyntaxError::from_parser_error(text, error, open)).collect_vec();
         found.dyn_sort_by_key(|error| (error.range.start, error.range.end));
         let (mut line, mut counted) = (0, 0);
         for error in &mut found {
@@ -94,9 +94,9 @@ impl SyntaxErrors {
     pub(super) fn report_root_causes(&self, id: SourceId, offset: isize, problems: &Diagnostics) {
         // An unclosed bracket causes all errors between it and the point where the parser gave up.
         let unclosed = self.errors.iter().filter(|error| error.label.is_some() && error.breaks_structure);
-        let swallowed: Vec<(Range<usize>, usize)> = unclosed
+        let swallowed = unclosed
             .filter_map(|error| error.label.as_ref().map(|(gave_up, _)| (error.range.clone(), gave_up.end)))
-            .collect();
+            .collect_vec();
         problems.add_to_omitted_count(self.omitted_count);
         let mut last: Option<&SyntaxError> = None;
         for error in &self.errors {
@@ -274,11 +274,11 @@ impl SyntaxError {
 /// Keeps only those lines' errors in `errors`; parsing again finds the others. Returns `None` if there is no such line.
 pub(super) fn blank_lines_of_valueless_keys(text: &str, errors: &mut Vec<Error>) -> Option<String> {
     let valueless = errors.iter().filter(|error| error.message().starts_with("key with no value"));
-    let mut places: Vec<usize> = valueless.filter_map(Error::span).map(|span| span.start).collect();
+    let mut places = valueless.filter_map(Error::span).map(|span| span.start).collect_vec();
     places.dyn_sort();
     let open = nesting::enclosing_bracket_offsets(text, places.iter().copied());
     let outside = places.into_iter().zip(open).filter(|(at, open)| open.is_none() && text.is_char_boundary(*at));
-    let lone: Vec<usize> = outside.map(|(at, _)| at).take(MAX_VALUELESS_KEYS).collect();
+    let lone = outside.map(|(at, _)| at).take(MAX_VALUELESS_KEYS).collect_vec();
     if lone.is_empty() {
         return None;
     }
@@ -318,7 +318,7 @@ fn first_key_definition_range(root: &DeTable<'_>, duplicate_offset: usize, name:
         if table.keys().any(|key| key.span().start == duplicate_offset && key.get_ref() == "\0") {
             return table.keys().find(|key| key.get_ref() == name).map(|key| key.span());
         }
-        let mut values: Vec<&DeValue<'_>> = table.values().map(|value| value.get_ref()).collect();
+        let mut values = table.values().map(|value| value.get_ref()).collect_vec();
         while let Some(value) = values.pop().or_else(|| arrays.pop()) {
             match value {
                 DeValue::Table(table) => tables.push(table),

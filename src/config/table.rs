@@ -8,7 +8,7 @@ use super::nesting;
 use super::source::{SourceId, Sources, TextSpan};
 use super::syntax::{self, SyntaxErrors};
 use super::value::{Key, Table, Value, ValueKind, truncate_with_ellipsis};
-use crate::base::DynSort;
+use crate::base::{Collect, DynSort};
 
 /// Maximum number of values, including tables and arrays, in one text. A scenario may list every pod of a large
 /// cluster.
@@ -104,7 +104,7 @@ impl TomlConverter<'_> {
     }
 
     fn convert_table(&mut self, parsed: DeTable<'_>, place: Place, depth: usize) -> Table {
-        let mut pairs: Vec<_> = parsed.into_iter().collect();
+        let mut pairs = parsed.into_iter().collect_vec();
         // The parser sorts keys by name; restore source order.
         pairs.dyn_sort_by_key(|(key, _)| key.span().start);
         let mut table = Table::empty(place);
@@ -148,7 +148,7 @@ impl TomlConverter<'_> {
                 // A structural error inside the array may have merged or dropped elements.
                 DeValue::Array(_) if self.syntax.has_structural_error_in(&range) => ValueKind::Invalid,
                 DeValue::Array(items) => {
-                    ValueKind::Array(items.into_iter().map(|item| self.convert_value(item, depth + 1)).collect())
+                    ValueKind::Array(items.into_iter().map(|item| self.convert_value(item, depth + 1)).collect_vec())
                 }
                 DeValue::Table(table) => ValueKind::Table(self.convert_table(table, place, depth + 1)),
                 scalar if self.syntax.has_error_touching(&range) => {

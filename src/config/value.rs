@@ -1,7 +1,7 @@
 //! The parsed TOML tree, with a source location for every key and value.
 
 use super::diagnostic::Place;
-use crate::base::DynSort;
+use crate::base::{Collect, DynSort};
 
 /// A table key and its source location.
 #[derive(Clone, Debug, PartialEq)]
@@ -116,7 +116,7 @@ impl Table {
 // Each value is hashed as a type tag, a length if it has one, and its contents, so no two trees produce the same bytes.
 // The parser's depth limit bounds the recursion.
 fn hash_table(hasher: &mut blake3::Hasher, table: &Table) {
-    let mut entries: Vec<&(Key, Value)> = table.entries.iter().collect();
+    let mut entries = table.entries.iter().collect_vec();
     entries.dyn_sort_by(|(a, _), (b, _)| a.name.cmp(&b.name));
     hasher.update(b"t").update(&(entries.len() as u64).to_le_bytes());
     for (key, value) in entries {

@@ -3,6 +3,7 @@
 use super::diagnostic::{Problem, code};
 use super::overrides::{PathSegment, name_key_of_table};
 use super::value::{Key, Table, Value, ValueKind};
+use crate::base::Collect;
 
 const WILDCARD: char = '*';
 
@@ -13,8 +14,8 @@ pub(super) fn expand_wildcard_path(path: &[PathSegment], root: &Table) -> Result
         return Ok(vec![path.to_vec()]);
     };
     let (pattern, rest) = path.split_at(last + 1);
-    let mut found: Vec<(Vec<PathSegment>, &Value)> =
-        matching_table_entries(&pattern[0], root).into_iter().map(|(step, value)| (vec![step], value)).collect();
+    let mut found =
+        matching_table_entries(&pattern[0], root).into_iter().map(|(step, value)| (vec![step], value)).collect_vec();
     for segment in &pattern[1..] {
         let mut deeper = Vec::new();
         for (steps, parent) in found {
@@ -24,18 +25,18 @@ pub(super) fn expand_wildcard_path(path: &[PathSegment], root: &Table) -> Result
         found = deeper;
     }
     if found.is_empty() {
-        let names: Vec<&str> = pattern.iter().map(|segment| segment.key.name.as_str()).collect();
+        let names = pattern.iter().map(|segment| segment.key.name.as_str()).collect_vec();
         let message = format!("`{}` matches nothing in the scenario", names.join("."));
         let help = "`*` matches existing names only, as in `app.*.pre_stop` or `node_pool.*.count`";
         return Err(Problem::error(code::OVERRIDE, message, path[last].key.place).help(help));
     }
-    Ok(found.into_iter().map(|(steps, _)| [steps.as_slice(), rest].concat()).collect())
+    Ok(found.into_iter().map(|(steps, _)| [steps.as_slice(), rest].concat()).collect_vec())
 }
 
 fn matching_table_entries<'t>(segment: &PathSegment, table: &'t Table) -> Vec<(PathSegment, &'t Value)> {
     let matching =
         table.entries.iter().filter(|(key, _)| !segment.is_index && matches_wildcard(&segment.key.name, &key.name));
-    matching.map(|(key, value)| (segment_for_wildcard_match(segment, key.name.clone(), false), value)).collect()
+    matching.map(|(key, value)| (segment_for_wildcard_match(segment, key.name.clone(), false), value)).collect_vec()
 }
 
 fn matching_children<'t>(segment: &PathSegment, parent: &'t Value) -> Vec<(PathSegment, &'t Value)> {
@@ -48,7 +49,7 @@ fn matching_children<'t>(segment: &PathSegment, parent: &'t Value) -> Vec<(PathS
         false => matches_wildcard(&segment.key.name, name_key_of_table(item).unwrap_or_default()),
     };
     let selected = items.iter().enumerate().filter(is_selected);
-    selected.map(|(index, item)| (segment_for_wildcard_match(segment, index.to_string(), true), item)).collect()
+    selected.map(|(index, item)| (segment_for_wildcard_match(segment, index.to_string(), true), item)).collect_vec()
 }
 
 fn segment_for_wildcard_match(pattern: &PathSegment, name: String, is_index: bool) -> PathSegment {

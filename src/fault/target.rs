@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::base::Id;
+use crate::base::{Collect, Id};
 use crate::config::nearest;
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId, WebhookId, ZoneId};
 use crate::world::spec::Spec;
@@ -172,14 +172,14 @@ impl Target {
             Aim::Account => vec![Target::Account],
             Aim::Plan => vec![Target::Plan],
             Aim::Cluster => vec![Target::Cluster],
-            Aim::App => spec.apps.ids().map(Target::App).collect(),
-            Aim::Webhook => spec.webhooks.ids().map(Target::Webhook).collect(),
+            Aim::App => spec.apps.ids().map(Target::App).collect_vec(),
+            Aim::Webhook => spec.webhooks.ids().map(Target::Webhook).collect_vec(),
             Aim::Group => {
                 let pools = spec.pools.entries().map(|(pool, _)| Target::Group(Some(pool)));
-                std::iter::once(Target::Group(None)).chain(pools).collect()
+                std::iter::once(Target::Group(None)).chain(pools).collect_vec()
             }
-            Aim::Zone => (0..zone_count(spec)).map(|zone| Target::Zone(ZoneId(zone))).collect(),
-            Aim::Master => masters.collect(),
+            Aim::Zone => (0..zone_count(spec)).map(|zone| Target::Zone(ZoneId(zone))).collect_vec(),
+            Aim::Master => masters.collect_vec(),
             Aim::VolumeHost if !spec.apps.iter().any(|app| app.volume.is_some_and(|volume| !volume.on_node)) => {
                 Vec::new()
             }
@@ -187,13 +187,13 @@ impl Target {
                 let machines = |(pool, group): (PoolId, &crate::world::spec::PoolSpec)| {
                     (0..group.count).map(move |slot| Target::Machine { pool, slot })
                 };
-                masters.chain(spec.pools.entries().flat_map(machines)).collect()
+                masters.chain(spec.pools.entries().flat_map(machines)).collect_vec()
             }
             Aim::Pod => {
                 let pods = |(app, of): (AppId, &crate::world::spec::AppSpec)| {
                     (0..of.replicas).map(move |ordinal| Target::Pod { app, ordinal })
                 };
-                spec.apps.entries().flat_map(pods).collect()
+                spec.apps.entries().flat_map(pods).collect_vec()
             }
         }
     }
@@ -316,9 +316,11 @@ fn host_node_target_of(pod: Target) -> Option<Target> {
 /// Returns the valid target labels that have no numeric suffix, such as node pool and workload names.
 fn target_names_without_number(target_type: Aim, spec: &Spec) -> Vec<String> {
     match target_type {
-        Aim::Group => spec.pools.iter().map(|pool| pool.name.clone()).chain([CONTROL_PLANE_LABEL.to_owned()]).collect(),
-        Aim::App => spec.apps.iter().map(|app| app.name.clone()).collect(),
-        Aim::Webhook => spec.webhooks.iter().map(|webhook| webhook.name.clone()).collect(),
+        Aim::Group => {
+            spec.pools.iter().map(|pool| pool.name.clone()).chain([CONTROL_PLANE_LABEL.to_owned()]).collect_vec()
+        }
+        Aim::App => spec.apps.iter().map(|app| app.name.clone()).collect_vec(),
+        Aim::Webhook => spec.webhooks.iter().map(|webhook| webhook.name.clone()).collect_vec(),
         Aim::Node | Aim::VolumeHost | Aim::Master | Aim::Pod | Aim::Zone => Vec::new(),
         Aim::Api | Aim::Plan | Aim::Account | Aim::Cluster => Vec::new(),
     }
@@ -329,10 +331,10 @@ fn unknown_target_error(label: &str, aim: Aim, spec: &Spec) -> UnknownTarget {
         Aim::Api | Aim::Account | Aim::Group | Aim::Plan | Aim::Cluster | Aim::App | Aim::Webhook => Vec::new(),
         Aim::Zone => vec![("zone".to_owned(), 1, zone_count(spec))],
         Aim::Master => vec![("master".to_owned(), 1, spec.control_plane.replicas)],
-        Aim::Pod => spec.apps.iter().map(|app| (app.name.clone(), 0, app.replicas)).collect(),
+        Aim::Pod => spec.apps.iter().map(|app| (app.name.clone(), 0, app.replicas)).collect_vec(),
         Aim::Node | Aim::VolumeHost => std::iter::once(("master".to_owned(), 1, spec.control_plane.replicas))
             .chain(spec.pools.iter().map(|pool| (pool.name.clone(), 1, pool.count)))
-            .collect(),
+            .collect_vec(),
     };
     let what = format!("invalid target `{label}`: this fault takes {aim}");
     if let Some((stem, number)) = split_number_suffix(label)
@@ -350,7 +352,7 @@ fn unknown_target_error(label: &str, aim: Aim, spec: &Spec) -> UnknownTarget {
         .map(|(name, _)| (*name).to_owned())
         .filter(|_| matches!(aim, Aim::Node | Aim::VolumeHost | Aim::Master));
     let samples = groups.iter().filter(|(_, _, count)| *count > 0).map(|(name, first, _)| format!("{name}-{first}"));
-    let known: Vec<String> = samples.chain(roles).chain(target_names_without_number(aim, spec)).collect();
+    let known = samples.chain(roles).chain(target_names_without_number(aim, spec)).collect_vec();
     let stem = split_number_suffix(label).map_or(label, |(stem, _)| stem);
     let near = nearest(label, known.iter().map(String::as_str)).map(str::to_owned).or_else(|| {
         let (_, number) = split_number_suffix(label)?;
@@ -361,7 +363,7 @@ fn unknown_target_error(label: &str, aim: Aim, spec: &Spec) -> UnknownTarget {
         None if aim == Aim::Webhook && known.is_empty() => "the scenario defines no webhook".to_owned(),
         None if known.is_empty() => "remove `target`".to_owned(),
         None => {
-            let shown: Vec<String> = known.iter().take(MAX_LISTED_LABELS).map(|name| format!("`{name}`")).collect();
+            let shown = known.iter().take(MAX_LISTED_LABELS).map(|name| format!("`{name}`")).collect_vec();
             format!("valid targets include {}", shown.join(", "))
         }
     };

@@ -1,7 +1,7 @@
 //! Fault triggers: a fixed time, the start of an upgrade phase, or random recurrence.
 
 use super::target::{split_number_suffix, zero_based_index};
-use crate::base::{Id, Span, Time};
+use crate::base::{Collect, Id, Span, Time};
 use crate::config::nearest;
 use crate::world::ids::{MasterId, PoolId};
 use crate::world::messages::fact::StepPhase;
@@ -99,7 +99,7 @@ impl Trigger {
             Trigger::Phase { unit, phase, offset } => {
                 let at = ("at", format!("{}:{}", unit.label(spec), phase.name()));
                 let offset = (!offset.is_zero()).then(|| ("offset", offset.to_string()));
-                std::iter::once(at).chain(offset).collect()
+                std::iter::once(at).chain(offset).collect_vec()
             }
             Trigger::Every(mean) => vec![("every", mean.to_string())],
         }
@@ -148,13 +148,12 @@ fn parse_plan_unit(name: &str, spec: &Spec) -> Result<PlanUnit, UnknownMoment> {
     };
     whole.or_else(single).ok_or_else(|| {
         let pools = spec.pools.iter().flat_map(|pool| [pool.name.clone(), format!("{}-1", pool.name)]);
-        let known: Vec<String> =
-            ["cluster", "masters", "master-1"].map(str::to_owned).into_iter().chain(pools).collect();
+        let known = ["cluster", "masters", "master-1"].map(str::to_owned).into_iter().chain(pools).collect_vec();
         UnknownMoment {
             what: format!("the scenario has no node or node group named `{name}`"),
             help: match nearest(name, known.iter().map(String::as_str)) {
                 Some(meant) => format!("did you mean `{meant}`?"),
-                None => format!("valid names include {}", known.iter().take(6).cloned().collect::<Vec<_>>().join(", ")),
+                None => format!("valid names include {}", known.iter().take(6).cloned().collect_vec().join(", ")),
             },
         }
     })

@@ -20,7 +20,7 @@ use rayon::prelude::*;
 use super::report::{Coverage, Figure, Judgement, Verdict};
 use super::row::{Aspect, Unit};
 use super::width;
-use crate::base::Ratio;
+use crate::base::{Collect, Ratio};
 use crate::statistics::coverage::{Central, Dependence, Placed, coverage};
 use crate::statistics::quantiles::of_floats;
 use crate::statistics::{holm, ranks};
@@ -103,20 +103,20 @@ fn to_sortable_thousandths(value: Option<f64>) -> i64 {
 /// Tests whether the simulated values of each metric match the measured ones in location, spread and interval coverage.
 /// The results are in the order of `samples`.
 pub fn judge(samples: &[Sample]) -> Judgement {
-    let p_values: Vec<Option<f64>> = samples.par_iter().map(p_value_of_measured_shift).collect();
-    let tested: Vec<f64> = p_values.iter().copied().flatten().collect();
+    let p_values = samples.par_iter().map(p_value_of_measured_shift).collect::<Vec<_>>();
+    let tested = p_values.iter().copied().flatten().collect_vec();
     let mut corrected = holm::adjusted(&tested).into_iter();
     let figures = samples.iter().zip(p_values).map(|(sample, p)| {
         let corrected = p.and_then(|_| corrected.next());
         metric_summary_and_verdict(sample, p, corrected)
     });
-    Judgement { figures: figures.collect(), coverage: all_interval_coverage_tests(samples) }
+    Judgement { figures: figures.collect_vec(), coverage: all_interval_coverage_tests(samples) }
 }
 
 /// Returns the two-sided p-value of the Mann-Whitney test between the metric's measured and simulated values, or `None`
 /// if there are no values to test.
 fn p_value_of_measured_shift(sample: &Sample) -> Option<f64> {
-    let few: Vec<i64> = sample.measurements_to_compare().map(|value| to_sortable_thousandths(value.value)).collect();
+    let few = sample.measurements_to_compare().map(|value| to_sortable_thousandths(value.value)).collect_vec();
     if few.is_empty() || sample.simulated.is_empty() {
         return None;
     }
@@ -126,7 +126,7 @@ fn p_value_of_measured_shift(sample: &Sample) -> Option<f64> {
             Some(_) => to_sortable_thousandths(*value) + by,
             None => NEVER_HAPPENED_SORT_KEY,
         };
-        sample.simulated.iter().map(move_one).collect()
+        sample.simulated.iter().map(move_one).collect_vec()
     };
     let low = ranks::location(&few, &moved(-resolution)).low;
     let high = ranks::location(&few, &moved(resolution)).high;
@@ -134,11 +134,11 @@ fn p_value_of_measured_shift(sample: &Sample) -> Option<f64> {
 }
 
 fn metric_summary_and_verdict(sample: &Sample, p_value: Option<f64>, corrected_p: Option<f64>) -> Figure {
-    let mut happened: Vec<f64> = sample.simulated.iter().copied().flatten().collect();
+    let mut happened = sample.simulated.iter().copied().flatten().collect_vec();
     happened.sort_by(f64::total_cmp);
     let quantile = |percent: u32| of_floats(&happened, Ratio::from_ppm(percent * 10_000));
     let range = quantile(5).zip(quantile(95));
-    let measured: Vec<f64> = sample.measurements_to_compare().filter_map(|value| value.value).collect();
+    let measured = sample.measurements_to_compare().filter_map(|value| value.value).collect_vec();
     let width = quantile(25).zip(quantile(75)).map(|(low, high)| high - low);
     let width_limit = width::limit(sample.unit, &measured, sample.act);
     let too_wide = width.zip(width_limit).is_some_and(|(width, limit)| width > limit);
@@ -153,8 +153,8 @@ fn metric_summary_and_verdict(sample: &Sample, p_value: Option<f64>, corrected_p
         name: sample.name.clone(),
         unit: sample.unit,
         aspect: sample.aspect,
-        measured: sample.measured.iter().map(|value| value.value).collect(),
-        judged: sample.measured.iter().map(|value| value.judged && sample.fitted.is_none()).collect(),
+        measured: sample.measured.iter().map(|value| value.value).collect_vec(),
+        judged: sample.measured.iter().map(|value| value.judged && sample.fitted.is_none()).collect_vec(),
         median: quantile(50),
         low: range.map(|(low, _)| low),
         high: range.map(|(_, high)| high),
@@ -182,7 +182,7 @@ fn all_interval_coverage_tests(samples: &[Sample]) -> Vec<Coverage> {
             Aspect::ALL.into_iter().filter_map(|aspect| test_interval_coverage(samples, Some(aspect), percent, share)),
         );
     }
-    let p_values: Vec<f64> = found.iter().flat_map(|found| [found.p_few, found.p_many]).collect();
+    let p_values = found.iter().flat_map(|found| [found.p_few, found.p_many]).collect_vec();
     let adjusted = holm::adjusted(&p_values);
     for (found, p) in found.iter_mut().zip(adjusted.chunks(2)) {
         (found.p_corrected, found.fits) = (p[0].min(p[1]), p[0].min(p[1]) > FAMILY_ERROR);
@@ -195,7 +195,7 @@ fn test_interval_coverage(samples: &[Sample], aspect: Option<Aspect>, percent: u
     // For each measured run, whether each value is inside the interval: exactly, and allowing for the resolution.
     let mut placed = vec![(Vec::new(), Vec::new()); repetitions];
     for sample in samples.iter().filter(|sample| aspect.is_none_or(|aspect| sample.aspect == aspect)) {
-        let mut simulated: Vec<i64> = sample.simulated.iter().map(|value| to_sortable_thousandths(*value)).collect();
+        let mut simulated = sample.simulated.iter().map(|value| to_sortable_thousandths(*value)).collect_vec();
         simulated.sort_unstable();
         let Some(central) = Central::of(&simulated, share) else { continue };
         let (resolution, chance) = (sample.largest_ignored_difference(), central.chance);
@@ -213,7 +213,7 @@ fn test_interval_coverage(samples: &[Sample], aspect: Option<Aspect>, percent: u
         return None;
     }
     let chosen = |of: &[Vec<Placed>]| -> Vec<Placed> {
-        of.iter().enumerate().map(|(turn, values)| values[turn % values.len()]).collect()
+        of.iter().enumerate().map(|(turn, values)| values[turn % values.len()]).collect_vec()
     };
     let count = |of: &[Vec<Placed>]| chosen(of).iter().filter(|placed| placed.inside).count() as u64;
     let middle = |placed: &Placed| (placed.chance.0 + placed.chance.1) / 2.0;

@@ -1,5 +1,6 @@
 //! Parses measurement files in JSON Lines format, reporting every invalid line with its location.
 
+use crate::base::Collect;
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -115,7 +116,7 @@ fn parse_line(place: &str, text: &str) -> Result<Line, Problem> {
         None => return Err(problem("`experiment` is missing".to_owned())),
     };
     let mut params: BTreeMap<String, Value> = match object.remove("params") {
-        Some(Value::Object(params)) => params.into_iter().collect(),
+        Some(Value::Object(params)) => params.into_iter().collect_map(),
         None => BTreeMap::new(),
         Some(_) => return Err(problem("`params` must be a JSON object".to_owned())),
     };

@@ -27,6 +27,7 @@ use report::{Family, Fidelity, Figure, Judgement, PublicCase, Repetition, Settin
 use row::Rows;
 pub use simulate::{Failed, Progress, Work};
 
+use crate::base::Collect;
 use crate::config::nearest;
 use crate::sim::MODEL_VERSION;
 
@@ -75,7 +76,7 @@ pub fn cases(lines: Vec<Line>) -> Result<Vec<Case>, Unreadable> {
     if refused.is_empty() {
         Ok(cases)
     } else {
-        Err(Unreadable(refused.into_iter().flat_map(UnusableMeasurement::into_problems).collect()))
+        Err(Unreadable(refused.into_iter().flat_map(UnusableMeasurement::into_problems).collect_vec()))
     }
 }
 
@@ -87,8 +88,9 @@ pub fn known_cases(lines: Vec<Line>) -> Result<(Vec<Case>, Vec<Problem>), Unread
     let (cases, refused) = group_into_cases(lines);
     let (wrong, unknown): (Vec<_>, Vec<_>) =
         refused.into_iter().partition(|why| matches!(why, UnusableMeasurement::Invalid(_)));
-    let told =
-        |refused: Vec<UnusableMeasurement>| refused.into_iter().flat_map(UnusableMeasurement::into_problems).collect();
+    let told = |refused: Vec<UnusableMeasurement>| {
+        refused.into_iter().flat_map(UnusableMeasurement::into_problems).collect_vec()
+    };
     if wrong.is_empty() { Ok((cases, told(unknown))) } else { Err(Unreadable(told(wrong))) }
 }
 
@@ -109,9 +111,9 @@ fn group_into_cases(lines: Vec<Line>) -> (Vec<Case>, Vec<UnusableMeasurement>) {
     }
     // Sort by version. Measurements of the 1.20.2 cluster name no version, so they come first.
     let key = |case: &Case| (case.measurements[0].params.get("version").map(ToString::to_string), case.params.clone());
-    let mut cases: Vec<(usize, Case)> = found.into_iter().map(|((place, _), case)| (place, case)).collect();
+    let mut cases = found.into_iter().map(|((place, _), case)| (place, case)).collect_vec();
     cases.sort_by_cached_key(|(place, case)| (*place, key(case)));
-    (cases.into_iter().map(|(_, case)| case).collect(), refused)
+    (cases.into_iter().map(|(_, case)| case).collect_vec(), refused)
 }
 
 enum UnusableMeasurement {
@@ -135,7 +137,7 @@ fn experiment_setup_and_metrics(
     measurement: &Line,
 ) -> Result<(usize, &'static Experiment, Plan, Rows), UnusableMeasurement> {
     let Some(place) = CATALOG.iter().position(|experiment| experiment.name == measurement.experiment) else {
-        let names: Vec<&str> = CATALOG.iter().map(|experiment| experiment.name).collect();
+        let names = CATALOG.iter().map(|experiment| experiment.name).collect_vec();
         let what = format!("unknown experiment \"{}\"", measurement.experiment);
         let problem = |help: String| vec![Problem::new(&measurement.place, what, help)];
         // A near match is probably a typo, not an unsupported experiment. Make it an error, so the line is not skipped
@@ -164,7 +166,7 @@ fn experiment_setup_and_metrics(
         (Ok(()), Ok(rows)) => Ok((place, experiment, plan, rows)),
         (Err(problems), Ok(_)) if problems == unknown => Err(UnusableMeasurement::UnknownExperimentOrParam(problems)),
         (finished, rows) => {
-            Err(UnusableMeasurement::Invalid(finished.err().into_iter().flatten().chain(rows.err()).collect()))
+            Err(UnusableMeasurement::Invalid(finished.err().into_iter().flatten().chain(rows.err()).collect_vec()))
         }
     }
 }
@@ -176,7 +178,7 @@ fn experiment_setup_and_metrics(
 /// Fails if a scenario is invalid, a run hits an internal error or is stopped, or the threads cannot be started.
 pub fn compare(cases: &[Case], public: bool, work: Work<'_>) -> Result<Fidelity, Failed> {
     let samples = simulate::simulate_cases(cases, work)?;
-    let flat: Vec<Sample> = samples.iter().flatten().cloned().collect();
+    let flat = samples.iter().flatten().cloned().collect_vec();
     let judgement = simulate::thread_pool(work.jobs)?.install(|| judge::judge(&flat));
     let public_cases = if public { simulate::simulate_public_cases(work)? } else { Vec::new() };
     Ok(build_report(cases, &samples, judgement, work.seeds, public_cases))
@@ -195,7 +197,7 @@ fn pair_measured_and_simulated(case: &Case, simulated: &[Rows], first_repetition
     let act = longest_measured_step_secs(case);
     let names_version = case.measurements.iter().any(|line| line.params.contains_key("version"));
     let own = if names_version { case.experiment.fitted_on_1_36 } else { &[] };
-    let fitted: Vec<_> = case.experiment.fitted.iter().chain(own).collect();
+    let fitted = case.experiment.fitted.iter().chain(own).collect_vec();
     let sample = |row: &row::Row| {
         let fitted = fitted.iter().find(|(name, _)| *name == row.name).map(|(_, why)| *why);
         let measured =
@@ -215,11 +217,11 @@ fn pair_measured_and_simulated(case: &Case, simulated: &[Rows], first_repetition
             aspect: row.aspect,
             fitted,
             act: act.filter(|_| row.aspect == row::Aspect::Losses),
-            measured: measured.collect(),
-            simulated: simulated.iter().map(of).collect(),
+            measured: measured.collect_vec(),
+            simulated: simulated.iter().map(of).collect_vec(),
         }
     };
-    names.into_iter().map(sample).filter(|sample| !sample.measured.is_empty()).collect()
+    names.into_iter().map(sample).filter(|sample| !sample.measured.is_empty()).collect_vec()
 }
 
 /// Returns the longest measured duration of the experiment's action or of any of its steps, among the measured runs
@@ -241,7 +243,7 @@ fn build_report(
     let (mut families, mut totals): (Vec<Family>, Totals) = (Vec::new(), Totals::default());
     let mut worst: Option<(f64, String)> = None;
     for (case, samples) in cases.iter().zip(samples) {
-        let rows: Vec<Figure> = figures.by_ref().take(samples.len()).collect();
+        let rows = figures.by_ref().take(samples.len()).collect_vec();
         for row in &rows {
             totals.add(row.verdict);
             worst = worse_fitting_metric(worst, case, row);
@@ -250,7 +252,7 @@ fn build_report(
         if families.last().is_none_or(|family| family.name != experiment.name) {
             families.push(Family { name: experiment.name, about: experiment.about, settings: Vec::new() });
         }
-        let repetitions = case.measurements.iter().map(repetition_from_measurement).collect();
+        let repetitions = case.measurements.iter().map(repetition_from_measurement).collect_vec();
         let setting = Setting { params: case.params.clone(), repetitions, rows };
         families
             .last_mut()

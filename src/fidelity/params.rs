@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use super::line::{Line, Problem};
-use crate::base::Span;
+use crate::base::{Collect, Span};
 use crate::config::nearest;
 
 /// A reader for one measurement's parameters. It tracks which keys were requested and collects errors.
@@ -71,7 +71,7 @@ impl<'l> Params<'l> {
         let Some(value) = self.get(key) else { return words[0] };
         let found = value.as_str().and_then(|given| words.iter().find(|word| **word == given));
         found.copied().unwrap_or_else(|| {
-            let quoted: Vec<String> = words.iter().map(|word| format!("\"{word}\"")).collect();
+            let quoted = words.iter().map(|word| format!("\"{word}\"")).collect_vec();
             self.reject(key, value, format!("use {}", quoted.join(" or ")));
             words[0]
         })
@@ -111,14 +111,13 @@ impl<'l> Params<'l> {
             let help = match nearest(key, known.iter().copied()) {
                 Some(meant) => format!("did you mean `{meant}`?"),
                 None if known.is_empty() => "this experiment takes no parameters".to_owned(),
-                None => format!(
-                    "the parameters of this experiment are {}",
-                    known.iter().copied().collect::<Vec<_>>().join(", ")
-                ),
+                None => {
+                    format!("the parameters of this experiment are {}", known.iter().copied().collect_vec().join(", "))
+                }
             };
             Problem::new(self.location, format!("the experiment has no parameter `{key}`"), help)
         };
-        self.values.keys().filter(|key| !known.contains(key.as_str())).map(told).collect()
+        self.values.keys().filter(|key| !known.contains(key.as_str())).map(told).collect_vec()
     }
 
     /// Finishes reading, once all known parameters have been requested.
@@ -143,7 +142,7 @@ pub fn format_params(params: &BTreeMap<String, Value>) -> String {
         Some(text) if !text.is_empty() => format!("{key} {text}"),
         Some(_) | None => format!("{key} {value}"),
     };
-    params.iter().map(one).collect::<Vec<_>>().join(PARAM_SEPARATOR)
+    params.iter().map(one).collect_vec().join(PARAM_SEPARATOR)
 }
 
 /// Separates the parameters in the output of [`format_params`].

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 
 use super::row::{Aspect, Rows, least, most};
-use crate::base::Time;
+use crate::base::{Collect, Time};
 use crate::observe::trace::Trace;
 use crate::world::ids::PodId;
 use crate::world::messages::fact::Fact;
@@ -54,7 +54,7 @@ pub(super) fn simulated_pod_times(trace: &Trace, action_time: Time) -> Vec<PodTi
             _ => {}
         }
     }
-    pods.into_values().collect()
+    pods.into_values().collect_vec()
 }
 
 impl PodTimes {
@@ -82,7 +82,7 @@ pub(super) fn append_pod_lifecycle_metrics(pods: &[PodTimes], surge_pods: usize,
         rows.seconds(Aspect::Pods, "first pod scheduled", least(times(|pod| pod.scheduled)));
     }
     let between = |from: fn(&PodTimes) -> Option<f64>, to: fn(&PodTimes) -> Option<f64>| -> Vec<f64> {
-        pods.iter().filter_map(|pod| Some(to(pod)? - from(pod)?)).collect()
+        pods.iter().filter_map(|pod| Some(to(pod)? - from(pod)?)).collect_vec()
     };
     rows.middle_and_most(Aspect::Pods, "deleted to scheduled", &deletion_to_replacement_secs(pods, surge_pods));
     rows.middle_and_most(Aspect::Pods, "scheduled to ready", &between(|pod| pod.scheduled, |pod| pod.ready));
@@ -96,12 +96,12 @@ pub(super) fn append_pod_lifecycle_metrics(pods: &[PodTimes], surge_pods: usize,
 /// first `surge_pods` new pods.
 fn deletion_to_replacement_secs(pods: &[PodTimes], surge_pods: usize) -> Vec<f64> {
     let sorted = |of: fn(&PodTimes) -> Option<f64>| {
-        let mut times: Vec<f64> = pods.iter().filter_map(of).collect();
+        let mut times = pods.iter().filter_map(of).collect_vec();
         times.sort_by(f64::total_cmp);
         times
     };
     let (scheduled, deleted) = (sorted(|pod| pod.scheduled), sorted(|pod| pod.deleting));
-    scheduled.iter().skip(surge_pods).zip(&deleted).map(|(scheduled, deleted)| scheduled - deleted).collect()
+    scheduled.iter().skip(surge_pods).zip(&deleted).map(|(scheduled, deleted)| scheduled - deleted).collect_vec()
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ use super::public::{self, PUBLIC, PublicCase, Unrunnable};
 use super::report::PublicCase as PublicCaseResult;
 use super::row::Rows;
 use super::{Case, pair_measured_and_simulated};
-use crate::base::CollectBTreeSet;
+use crate::base::Collect;
 use crate::scenario::{self, Scenario};
 use crate::sim::{self, Watch};
 

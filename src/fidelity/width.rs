@@ -24,6 +24,7 @@
 //! measured values fall in the simulated intervals as often as expected.
 
 use super::row::{Unit, least, median, most};
+use crate::base::Collect;
 
 /// The maximum ratio of a metric's simulated interquartile range to its measured scale.
 pub const MULTIPLE: f64 = 1.5;
@@ -36,7 +37,7 @@ pub const TIME_FLOOR: f64 = 1.0;
 /// `measured` holds the tested values of events that happened. `act` is the measured duration of the experiment's
 /// action, if that contributes to the scale.
 pub fn limit(unit: Unit, measured: &[f64], act: Option<f64>) -> Option<f64> {
-    let magnitudes: Vec<f64> = measured.iter().map(|value| value.abs()).collect();
+    let magnitudes = measured.iter().map(|value| value.abs()).collect_vec();
     let middle = median(&magnitudes)?;
     let range = most(measured.iter().copied())? - least(measured.iter().copied())?;
     let floor = match unit {

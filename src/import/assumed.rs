@@ -5,6 +5,7 @@ use std::fmt::Write;
 
 use super::apps::scheduling::node_sizing;
 use super::output::tables::{Origin, ScenarioTable, TomlLine, toml_string};
+use crate::base::Collect;
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Sources, Value, ValueKind, parse};
 
@@ -108,7 +109,7 @@ pub(super) fn render_assumptions_toml(tables: &[ScenarioTable]) -> String {
         false => format!("{{ {values}, of = {} }}", super::output::tables::toml_array(subjects.iter().cloned())),
     };
     for (topic, of_topic) in &entries.0 {
-        let _ = writeln!(text, "{topic} = [{}]", of_topic.iter().map(entry).collect::<Vec<_>>().join(", "));
+        let _ = writeln!(text, "{topic} = [{}]", of_topic.iter().map(entry).collect_vec().join(", "));
     }
     text
 }

@@ -23,7 +23,7 @@ use super::profiles::products::DetectedProducts;
 use super::syntax::tree::YamlRef;
 use super::upgrade_plan::{self, UpgradeRequest, start_version};
 use super::workload::{self, Workload};
-use crate::base::Version;
+use crate::base::{Collect, Version};
 
 /// The tables of a scenario, with the warnings and counts that were collected while building them.
 pub(super) struct ScenarioDraft {
@@ -98,8 +98,8 @@ pub(super) fn build_scenario(
         current_version: version,
     });
     let (count, workloads) = (apps.len(), workload::summarize_workloads(&apps, &services));
-    let places = apps.iter().map(|app| (app.name.clone(), format_location(app.object.yaml))).collect();
-    let names = apps.iter().map(|app| format!("{}/{}", app.object.namespace, app.object.name)).collect();
+    let places = apps.iter().map(|app| (app.name.clone(), format_location(app.object.yaml))).collect_vec();
+    let names = apps.iter().map(|app| format!("{}/{}", app.object.namespace, app.object.name)).collect_vec();
     tables.extend(apps.into_iter().map(|app| app.table));
     tables.extend(budgets.into_iter().chain(quotas.into_iter().map(|(_, table)| table)).chain(webhooks));
     tables.extend(std::mem::take(&mut cluster.actor_tables).into_iter().chain([strategy]));
@@ -198,7 +198,7 @@ fn no_traffic_warning(apps: &[App<'_>]) -> Option<Message> {
 /// Appends the workloads that stand for operators' custom resources, and gives each a unique name.
 fn add_operator_workloads<'a>(apps: &mut Vec<App<'a>>, operator_workloads: Vec<App<'a>>) {
     let mut names = super::output::naming::UniqueNameAllocator::with_reserved(
-        &apps.iter().map(|app| app.name.as_str()).collect::<Vec<_>>(),
+        &apps.iter().map(|app| app.name.as_str()).collect_vec(),
     );
     for mut app in operator_workloads {
         let kind = format!("{}-{}", app.object.kind_name.to_lowercase(), app.object.name);

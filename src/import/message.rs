@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use crate::base::Collect;
 use crate::config::{Diagnostics, Record, Sources, escaped, records};
 
 /// The error and warning codes of an import. Codes are stable and are never reused for another meaning.
@@ -111,7 +112,7 @@ pub(super) fn merge_messages_with_same_text(messages: Vec<Message>) -> Vec<Messa
         let place = if more > 0 { format!("{named} and {more} more") } else { named };
         Message { place, ..message.clone() }
     };
-    order.into_iter().map(one).collect()
+    order.into_iter().map(one).collect_vec()
 }
 
 /// The error for input that cannot be converted into a scenario. Its `Display` output lists every problem.
@@ -129,14 +130,13 @@ impl Unusable {
             let place = record.file.unwrap_or_default() + &line;
             Message { help: record.help, ..Message::error(record.code, place, record.message) }
         };
-        Unusable { messages: records(sources, problems).into_iter().map(message).collect() }
+        Unusable { messages: records(sources, problems).into_iter().map(message).collect_vec() }
     }
 }
 
 impl fmt::Display for Unusable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let texts: Vec<String> =
-            merge_messages_with_same_text(self.messages.clone()).iter().map(Message::to_string).collect();
+        let texts = merge_messages_with_same_text(self.messages.clone()).iter().map(Message::to_string).collect_vec();
         f.write_str(&texts.join("\n"))
     }
 }

@@ -14,6 +14,7 @@ use super::output::tables::{Origin, ScenarioTable};
 use super::output::toml_output::{format_location, render_scenario};
 use super::sources::read::{Files, SkippedFile};
 use super::workload::Workload;
+use crate::base::Collect;
 
 /// The number of values in an imported scenario, by origin.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -87,7 +88,10 @@ pub(super) fn build_import_result(
         objects: objects.len(),
         workloads: draft.workloads,
         places: draft.workload_locations,
-        object_counts_by_kind: kinds.into_iter().map(|((kind, word), count)| (word.to_owned(), count, kind)).collect(),
+        object_counts_by_kind: kinds
+            .into_iter()
+            .map(|((kind, word), count)| (word.to_owned(), count, kind))
+            .collect_vec(),
         tables: draft.tables,
         file_names: files.file_names.clone(),
         skipped: files.skipped.clone(),
@@ -187,9 +191,9 @@ impl Imported {
             "values": values,
             "lost": lost,
             "gaps": self.unsimulated_inputs,
-            "skipped_files": skipped.collect::<Vec<_>>(),
-            "kinds": kinds.collect::<Vec<_>>(),
-            "messages": messages.collect::<Vec<_>>(),
+            "skipped_files": skipped.collect_vec(),
+            "kinds": kinds.collect_vec(),
+            "messages": messages.collect_vec(),
         })
     }
 }

@@ -4,6 +4,7 @@ use super::apps::lifecycle::hooks;
 use super::apps::lifecycle::termination::serving_containers;
 use super::apps::network::services::Service;
 use super::apps::{App, WorkloadKind};
+use crate::base::Collect;
 
 /// The Kubernetes object that a workload was imported from.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,7 +37,7 @@ pub(super) fn summarize_workloads(apps: &[App<'_>], services: &[Service<'_>]) ->
     for service in services {
         service.apps.iter().for_each(|index| ports[*index].extend(&service.client_ports));
     }
-    apps.iter().zip(&ports).filter_map(|(app, ports)| summarize_workload(app, ports)).collect()
+    apps.iter().zip(&ports).filter_map(|(app, ports)| summarize_workload(app, ports)).collect_vec()
 }
 
 fn summarize_workload(app: &App<'_>, ports: &[&str]) -> Option<Workload> {
@@ -53,7 +54,7 @@ fn summarize_workload(app: &App<'_>, ports: &[&str]) -> Option<Workload> {
         container: container.text_at("name").unwrap_or_default().to_owned(),
         hook: container.get("lifecycle.preStop").is_some_and(|hook| !hooks::hook_only_sleeps(hook)),
         port: container.items_at("ports").find_map(|port| port.text_at("containerPort")).map(str::to_owned),
-        labels: app.labels.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect(),
+        labels: app.labels.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect_vec(),
         budget: app.pdb.map(|budget| (budget.api_version.to_owned(), budget.name.to_owned())),
     })
 }

@@ -1,6 +1,7 @@
 //! The answers file, in which a student answers a lab's questions.
 
 use super::definition::Question;
+use crate::base::Collect;
 use crate::config::printed::{printed_key, printed_value};
 use crate::config::{Diagnostics, Place, Sources, Table, Value, ValueKind, parse, render};
 
@@ -22,7 +23,7 @@ pub(crate) fn blank_answers_file(questions: &[Question]) -> String {
         let comment: String = question.text.lines().map(|line| format!("# {line}\n")).collect();
         format!("{comment}{} = \"\"\n", printed_key(&question.key))
     };
-    questions.iter().map(blank).collect::<Vec<_>>().join("\n")
+    questions.iter().map(blank).collect_vec().join("\n")
 }
 
 /// Returns an answers file with the reference answers.

@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use super::definition::{FileSet, LabDefinition};
 use super::format::parse_folder;
-use crate::base::CollectBTreeMap;
+use crate::base::Collect;
 
 /// The name of a lab's folder, and the path and contents of each file in it.
 struct EmbeddedFolder {
@@ -65,7 +65,7 @@ pub(crate) fn all_labs() -> &'static [LabDefinition] {
             let lab = parse_folder(folder.name, &folder.contents_by_path()).expect("a built-in lab is invalid");
             LabDefinition { number: Some(number), ..lab }
         };
-        FOLDERS.iter().zip(1..).map(parse).collect()
+        FOLDERS.iter().zip(1..).map(parse).collect_vec()
     });
     &LABS
 }

@@ -3,6 +3,7 @@
 use super::answers::unquoted_toml_value;
 use super::definition::{CheckCondition, LabDefinition};
 use super::submission::Submission;
+use crate::base::Collect;
 use crate::observe::trace::Trace;
 use crate::sim::Finished;
 use crate::world::ids::NodeId;
@@ -31,7 +32,7 @@ pub(super) fn first_failed_event_check(lab: &LabDefinition, run: &Finished) -> O
     let times_of = |name: &str, node: Option<&String>| -> Vec<f64> {
         let is_wanted =
             |it: &&EventOrCommand<'_>| it.name == name && node.is_none_or(|node| it.nodes.contains(&node.as_str()));
-        all.iter().filter(is_wanted).map(|it| it.at_s).collect()
+        all.iter().filter(is_wanted).map(|it| it.at_s).collect_vec()
     };
     let is_met = |condition: &CheckCondition| {
         let CheckCondition::EventOccurs { event, min_count: times, nodes, before_event: before } = condition else {
@@ -54,7 +55,7 @@ pub(super) fn first_failed_event_check(lab: &LabDefinition, run: &Finished) -> O
 pub(super) fn first_failed_field_check(lab: &LabDefinition, work: &Submission) -> Result<Option<String>, String> {
     for check in &lab.checks {
         let CheckCondition::FieldHasValue { file, key, one_of } = &check.condition else { continue };
-        let values: Vec<String> = work.parse_file_fields(file)?.values_at(key).map(unquoted_toml_value).collect();
+        let values = work.parse_file_fields(file)?.values_at(key).map(unquoted_toml_value).collect_vec();
         if values.is_empty() || values.iter().any(|value| !one_of.contains(value)) {
             return Ok(Some(check.message.clone()));
         }
@@ -68,9 +69,9 @@ fn events_and_commands(run: &Finished) -> Vec<EventOrCommand<'_>> {
     let commands = succeeded.map(|command| EventOrCommand {
         name: &command.name,
         at_s: command.start_s,
-        nodes: command.nodes.iter().map(String::as_str).collect(),
+        nodes: command.nodes.iter().map(String::as_str).collect_vec(),
     });
-    commands.chain(run.trace.iter().flat_map(checkable_events)).collect()
+    commands.chain(run.trace.iter().flat_map(checkable_events)).collect_vec()
 }
 
 fn checkable_events(trace: &Trace) -> impl Iterator<Item = EventOrCommand<'_>> {
@@ -87,7 +88,7 @@ fn checkable_events(trace: &Trace) -> impl Iterator<Item = EventOrCommand<'_>> {
         } else {
             return None;
         };
-        let nodes = node.iter().map(|node| trace.names.nodes[*node].as_str()).collect();
+        let nodes = node.iter().map(|node| trace.names.nodes[*node].as_str()).collect_vec();
         Some(EventOrCommand { name, at_s: record.at.secs_f64(), nodes })
     })
 }

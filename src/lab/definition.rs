@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use crate::base::Span;
+use crate::base::{Collect, Span};
 
 /// The scenario of a lab that has no manifests.
 pub(crate) const SCENARIO_FILE: &str = "plan.toml";
@@ -152,16 +152,16 @@ impl LabDefinition {
     pub(crate) fn files_to_edit(&self) -> Vec<&str> {
         let (runbook, others): (Vec<&str>, Vec<&str>) =
             self.editable.keys().map(String::as_str).partition(|name| *name == RUNBOOK_FILE);
-        runbook.into_iter().chain(others).chain((!self.questions.is_empty()).then_some(ANSWERS_FILE)).collect()
+        runbook.into_iter().chain(others).chain((!self.questions.is_empty()).then_some(ANSWERS_FILE)).collect_vec()
     }
 
     /// Each key or whole file that a student may change, named as by [`key_with_file_prefix`].
     pub(crate) fn editable_keys_and_files(&self) -> Vec<String> {
         let of_file = |(file, editable): (&String, &EditablePart)| match editable {
             EditablePart::Everything => vec![file.clone()],
-            EditablePart::Keys(keys) => keys.iter().map(|key| key_with_file_prefix(file, key)).collect(),
+            EditablePart::Keys(keys) => keys.iter().map(|key| key_with_file_prefix(file, key)).collect_vec(),
         };
-        self.editable.iter().flat_map(of_file).collect()
+        self.editable.iter().flat_map(of_file).collect_vec()
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::definition::is_manifest;
-use crate::base::{CollectBTreeSet, DynSort};
+use crate::base::{Collect, DynSort};
 use crate::config::{Diagnostics, Key, Place, Sources, Table, Value, ValueKind, parse, render_wrapped};
 use crate::import::Files;
 
@@ -60,7 +60,7 @@ impl FileFields {
                 self.add_table(inner, path);
             } else if let Some(elements) = as_named_table_list(value) {
                 self.table_name_order
-                    .insert(path.clone(), elements.iter().map(|(name, _)| (*name).to_owned()).collect());
+                    .insert(path.clone(), elements.iter().map(|(name, _)| (*name).to_owned()).collect_vec());
                 for (name, inner) in elements {
                     path.push(name.to_owned());
                     self.add_table(inner, path);
@@ -94,7 +94,7 @@ impl FileFields {
             let counts = |value: &&Value| {
                 !matches!(value.kind, ValueKind::Table(_)) || !is_related(path, KeyPathRelation::Ancestor)
             };
-            fields.values.get(path).into_iter().flatten().filter(counts).map(fingerprint).collect()
+            fields.values.get(path).into_iter().flatten().filter(counts).map(fingerprint).collect_vec()
         };
         let revalued = self
             .values
@@ -105,7 +105,7 @@ impl FileFields {
             edited.table_name_order.get(*path).is_some_and(|other| other != *names && sorted(other) == sorted(names))
         });
         let changed = revalued.chain(reordered.map(|(path, _)| path)).filter(|path| is_locked(path));
-        changed.map(|path| path.join(".")).collect_set().into_iter().collect()
+        changed.map(|path| path.join(".")).collect_set().into_iter().collect_vec()
     }
 }
 
@@ -133,7 +133,7 @@ fn path_relation_to_key(path: &KeyPath, key: &str) -> KeyPathRelation {
 }
 
 fn sorted(names: &[String]) -> Vec<&String> {
-    let mut sorted: Vec<&String> = names.iter().collect();
+    let mut sorted = names.iter().collect_vec();
     sorted.dyn_sort_by(|a, b| a.cmp(b));
     sorted
 }

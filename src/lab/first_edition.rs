@@ -11,6 +11,7 @@ use super::fields::parse_toml;
 use super::grade::{Grade, Grader, MissedLabGoal};
 use super::submission::Submission;
 use super::{Lab, Question, builtin, exercises};
+use crate::base::Collect;
 use crate::config::{Place, Table};
 use crate::prove::Failed;
 use crate::prove::counterexample::Counterexample;
@@ -50,7 +51,7 @@ impl Lab {
     fn to_definition(&self) -> LabDefinition {
         let current = builtin::find_lab_by_name(self.slug).cloned().unwrap_or_default();
         let scenario = |text: &str| FileSet::from([(SCENARIO_FILE.to_owned(), text.to_owned())]);
-        let open = EditablePart::Keys(self.open.iter().map(|key| (*key).to_owned()).collect());
+        let open = EditablePart::Keys(self.open.iter().map(|key| (*key).to_owned()).collect_vec());
         let with_synonyms = |question: &Question| {
             let mut converted = question.to_current_format();
             let same = current.questions.iter().filter(|other| other.key == question.key);
@@ -73,10 +74,10 @@ impl Lab {
             violated_invariant: self.law.map(str::to_owned),
             starting_files: scenario(self.start),
             solution_files: scenario(self.solution),
-            editable: (!self.open.is_empty()).then(|| (SCENARIO_FILE.to_owned(), open)).into_iter().collect(),
+            editable: (!self.open.is_empty()).then(|| (SCENARIO_FILE.to_owned(), open)).into_iter().collect_map(),
             checks: self.solution_checks(),
-            hints: self.hints.iter().map(|text| Hint { text: (*text).to_owned(), edits: Vec::new() }).collect(),
-            questions: self.questions.iter().map(with_synonyms).collect(),
+            hints: self.hints.iter().map(|text| Hint { text: (*text).to_owned(), edits: Vec::new() }).collect_vec(),
+            questions: self.questions.iter().map(with_synonyms).collect_vec(),
             limits: current.limits,
             next_lab: current.next_lab,
         }
@@ -120,7 +121,7 @@ impl From<&Checked> for Grade {
             Checked::Passed => Grade::Passed,
             Checked::Changed(keys) => Grade::LockedItemsChanged(keys.clone()),
             Checked::Unanswered(questions) => {
-                Grade::Unanswered(questions.iter().map(|one| one.to_current_format()).collect())
+                Grade::Unanswered(questions.iter().map(|one| one.to_current_format()).collect_vec())
             }
             Checked::Fails(why, found) => Grade::GoalMissed(MissedLabGoal {
                 reason: why.clone(),
@@ -146,8 +147,8 @@ pub fn check(lab: &Lab, (text, plan): (&str, &Scenario), answers: &str, stop: &A
     if !lab.questions.is_empty() {
         let answers = parse_toml(definition::ANSWERS_FILE, answers).unwrap_or(Table::empty(Place::Nowhere));
         let both = lab.questions.iter().zip(&definition.questions);
-        let wrong: Vec<&Question> =
-            both.filter(|(_, converted)| !is_answered_correctly(converted, &answers)).map(|(it, _)| it).collect();
+        let wrong =
+            both.filter(|(_, converted)| !is_answered_correctly(converted, &answers)).map(|(it, _)| it).collect_vec();
         return Ok(if wrong.is_empty() { Checked::Passed } else { Checked::Unanswered(wrong) });
     }
     let shortfall = Grader::with_counterexamples(stop).why_goal_is_missed(&definition, plan)?;

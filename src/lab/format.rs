@@ -7,7 +7,7 @@ use super::definition::{
     README_FILE, RUNBOOK_FILE, SCENARIO_FILE, SettingLimit, SolutionCheck, StartingFileEdit, is_manifest,
 };
 use super::fields;
-use crate::base::CollectBTreeMap;
+use crate::base::Collect;
 use crate::config::{
     Diagnostics, Item, Place, Problem, Reader, Sources, ValueKind, code, nearest, parse, render_wrapped,
 };
@@ -90,7 +90,7 @@ fn trimmed_string(item: &Item<'_>) -> String {
 }
 
 fn string_list(item: &Item<'_>) -> Vec<String> {
-    item.names().unwrap_or_default().into_iter().map(str::to_owned).collect()
+    item.names().unwrap_or_default().into_iter().map(str::to_owned).collect_vec()
 }
 
 fn read_settings(mut root: Reader<'_>, lab: &mut LabDefinition) {
@@ -103,15 +103,16 @@ fn read_settings(mut root: Reader<'_>, lab: &mut LabDefinition) {
     lab.real_cluster_commands = root.optional("real").string().unwrap_or_default().to_owned();
     lab.next_lab = root.optional("next").string().map(str::to_owned);
     lab.target_version = root.optional("to").version().map(|version| version.to_string());
-    let invariants: Vec<(&str, &str)> = laws::CATALOG.iter().map(|law| (law.name(), law.name())).collect();
+    let invariants = laws::CATALOG.iter().map(|law| (law.name(), law.name())).collect_vec();
     lab.violated_invariant = root.optional("violates").choice(&invariants).map(str::to_owned);
     lab.editable = read_editable_parts(&root.optional("editable"), &lab.starting_files);
-    lab.limits = root.optional("limit").tables().into_iter().map(read_limit).collect();
+    lab.limits = root.optional("limit").tables().into_iter().map(read_limit).collect_vec();
     lab.checks =
-        root.optional("check").tables().into_iter().map(|table| read_check(table, &lab.starting_files)).collect();
-    lab.hints = root.optional("hint").tables().into_iter().map(|table| read_hint(table, &lab.starting_files)).collect();
+        root.optional("check").tables().into_iter().map(|table| read_check(table, &lab.starting_files)).collect_vec();
+    lab.hints =
+        root.optional("hint").tables().into_iter().map(|table| read_hint(table, &lab.starting_files)).collect_vec();
     let mut keys = BTreeSet::new();
-    lab.questions = root.optional("question").tables().into_iter().map(|it| read_question(it, &mut keys)).collect();
+    lab.questions = root.optional("question").tables().into_iter().map(|it| read_question(it, &mut keys)).collect_vec();
     root.finish();
 }
 
@@ -188,7 +189,7 @@ fn read_check(mut table: Reader<'_>, start: &FileSet) -> SolutionCheck {
 
 fn read_hint(mut table: Reader<'_>, start: &FileSet) -> Hint {
     let text = trimmed_string(&table.required("text"));
-    let edits = table.optional("edit").tables().into_iter().map(|edit| read_edit(edit, start)).collect();
+    let edits = table.optional("edit").tables().into_iter().map(|edit| read_edit(edit, start)).collect_vec();
     table.finish();
     Hint { text, edits }
 }

@@ -9,6 +9,7 @@ use super::definition::{ANSWERS_FILE, LabDefinition, Question};
 use super::fields::parse_toml;
 use super::submission::{ScenarioWithWarnings, Submission};
 use super::{checks, limits, requirements};
+use crate::base::Collect;
 use crate::prove::batch::catch_run_failure;
 use crate::prove::counterexample::Counterexample;
 use crate::prove::{self, Ask, Failed, NoJournal, Proof, Work, search};
@@ -160,7 +161,7 @@ impl<'a> Grader<'a> {
 /// Returns the questions that lack a correct answer, or the syntax errors of the answers file.
 fn wrong_answers(lab: &LabDefinition, work: &Submission) -> Result<Vec<Question>, String> {
     let answers = parse_toml(&work.file_path(ANSWERS_FILE), work.file_text(ANSWERS_FILE))?;
-    Ok(lab.questions.iter().filter(|question| !is_answered_correctly(question, &answers)).cloned().collect())
+    Ok(lab.questions.iter().filter(|question| !is_answered_correctly(question, &answers)).cloned().collect_vec())
 }
 
 fn missed_goal_from_proof(proof: Proof) -> MissedLabGoal {

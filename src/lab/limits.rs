@@ -2,6 +2,7 @@
 
 use super::definition::{CountOrDuration, SettingLimit};
 use super::fields::FileFields;
+use crate::base::Collect;
 use crate::config::{Value, ValueKind, quantity};
 use crate::scenario::{self, Scenario};
 
@@ -35,7 +36,7 @@ pub(super) fn inapplicable_limits<'a>(limits: &'a [SettingLimit], scenario: &Sce
     limits
         .iter()
         .filter(|limit| fields.values_at(&limit.key).all(|value| parse_as_same_type_as(limit.max, value).is_none()))
-        .collect()
+        .collect_vec()
 }
 
 fn fields_including_defaults(scenario: &Scenario) -> FileFields {

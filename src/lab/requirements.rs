@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use super::definition::LabDefinition;
 use super::grade::TRACED_SEED;
+use crate::base::Collect;
 use crate::observe::trace::Trace;
 use crate::scenario::Scenario;
 use crate::sim::{self, Finished, Outcome};
@@ -75,13 +76,13 @@ fn check_nodes_upgraded(plan: &Scenario, trace: &Trace) -> Option<String> {
         let pool = label.rsplit_once('-').map(|(pool, _)| pool);
         plan.spec.pools.iter().any(|asked| !asked.upgrade && pool == Some(asked.name.as_str()))
     };
-    let old: Vec<&str> = trace
+    let old = trace
         .versions
         .entries()
         .filter(|(node, version)| **version != to && !gone.contains(node))
         .map(|(node, _)| trace.names.nodes[node].as_str())
         .filter(|label| !left_alone(label))
-        .collect();
+        .collect_vec();
     (!old.is_empty()).then(|| format!("the upgrade finished, but these nodes do not run {to}: {}", old.join(", ")))
 }
 

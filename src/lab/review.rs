@@ -8,6 +8,7 @@ use super::definition::{ANSWERS_FILE, LabDefinition, StartingFileEdit};
 use super::grade::{Grade, Grader, GradingError};
 use super::submission::Submission;
 use super::{Lab, limits};
+use crate::base::Collect;
 use crate::prove::Failed;
 
 /// A lab with the results of testing it.
@@ -23,9 +24,9 @@ impl LabWithDefects {
     pub(crate) fn from_legacy_labs(labs_and_passed: &[((usize, &Lab), bool)]) -> Vec<LabWithDefects> {
         let convert = |((number, lab), passes): &((usize, &Lab), bool)| LabWithDefects {
             lab: lab.to_numbered_definition(*number),
-            defects: (!passes).then(|| "the reference solution does not pass".to_owned()).into_iter().collect(),
+            defects: (!passes).then(|| "the reference solution does not pass".to_owned()).into_iter().collect_vec(),
         };
-        labs_and_passed.iter().map(convert).collect()
+        labs_and_passed.iter().map(convert).collect_vec()
     }
 }
 

@@ -6,6 +6,7 @@ use super::definition::{
     EditablePart, FileSet, LabDefinition, RUNBOOK_FILE, SCENARIO_FILE, is_manifest, key_with_file_prefix,
 };
 use super::fields::{self, FileFields};
+use crate::base::Collect;
 use crate::import::{self, FACTS_FILE, Files, Options};
 use crate::scenario::{self, Scenario};
 
@@ -99,6 +100,6 @@ impl Submission {
             .and_then(|files| import::import(&files, &Options { to: lab.target_version.clone(), ..Options::default() }))
             .map_err(|error| error.to_string())?;
         let scenario = Scenario::from_import(&imported, &[], None).map_err(|refused| format!("{refused:#}"))?;
-        Ok(ScenarioWithWarnings { scenario, warnings: imported.warnings().map(ToString::to_string).collect() })
+        Ok(ScenarioWithWarnings { scenario, warnings: imported.warnings().map(ToString::to_string).collect_vec() })
     }
 }

@@ -8,6 +8,7 @@
 use std::collections::BTreeSet;
 
 use super::trace::{Names, Trace};
+use crate::base::Collect;
 use crate::world::ids::{AppId, MasterId, NodeId, PodId};
 use crate::world::messages::fact::{Fact, Loss, StepPhase, Unit};
 use crate::world::store::Endpoint;
@@ -266,7 +267,7 @@ pub fn leading_to(trace: &Trace, last: usize) -> Vec<usize> {
         ));
     }
     places.remove(&last);
-    let mut chain: Vec<usize> = [last].into_iter().chain(places.into_iter().rev()).collect();
+    let mut chain = [last].into_iter().chain(places.into_iter().rev()).collect_vec();
     // Clients that lose API access at the same time do not cause each other, so keep only one such event.
     chain.dedup_by(|earlier, later| {
         is_api_access_lost(trace, *earlier)
@@ -329,7 +330,7 @@ fn endpoint_removal_causes(trace: &Trace, effect_index: usize) -> BTreeSet<usize
         collect_cause_indices(CausalChainSubjects::from_event(&trace.records[gone].fact, trace), trace, gone)
             .into_iter()
             .chain([gone])
-            .collect()
+            .collect_set()
     })
 }
 
@@ -342,7 +343,7 @@ fn collect_cause_indices(mut subjects: CausalChainSubjects, trace: &Trace, effec
     // fallback: a later step of the affected node is preferred.
     let mut general = None;
     while let Some(at) = event.filter(|_| general.is_none()) {
-        let told: Vec<usize> = trace.facts_of(at).map(|(place, _)| place).filter(|place| *place < below).collect();
+        let told = trace.facts_of(at).map(|(place, _)| place).filter(|place| *place < below).collect_vec();
         event = trace.parent(at);
         for place in told.into_iter().rev() {
             let fact = &trace.records[place].fact;

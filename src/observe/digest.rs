@@ -152,6 +152,7 @@ fn encode_node_readiness(ready: NodeReady) -> u64 {
 
 /// Returns the digest tag of a trace event. New kinds get new tags; never reuse or renumber one. Kinds that
 /// share a tag differ in their number of fields.
+#[inline]
 fn event_tag(fact: &Fact) -> u64 {
     match fact {
         Fact::PodCreated { .. } => 1,

@@ -253,6 +253,7 @@ impl Figures {
     }
 
     /// Updates the statistics with a trace event. `demands` are the PodDisruptionBudgets' requirements.
+    #[inline]
     pub fn hear(&mut self, heard: &Heard, store: &Store, demands: &[Demand]) {
         let first = First { at: heard.at, event: heard.event };
         self.identities.hear(heard, store);

@@ -5,6 +5,7 @@
 
 use super::Heard;
 use super::figures::First;
+use crate::base::Collect;
 use crate::world::ids::{AppId, PodId};
 use crate::world::messages::fact::Fact;
 use crate::world::spec::Spec;
@@ -27,7 +28,7 @@ impl Identities {
     pub fn begin(store: &Store, spec: &Spec) -> Identities {
         let stateful = spec.apps.entries().filter(|(_, app)| app.is_stateful());
         let pods = stateful.flat_map(|(app, _)| store.pods_of(app).iter().map(move |pod| (app, *pod)));
-        let running: Vec<_> = pods.filter_map(|(app, pod)| Some((app, store.index_of(pod)?, pod))).collect();
+        let running = pods.filter_map(|(app, pod)| Some((app, store.index_of(pod)?, pod))).collect_vec();
         Identities {
             has_stateful_sets: spec.apps.iter().any(|app| app.is_stateful()),
             running_pods: running,
@@ -37,6 +38,7 @@ impl Identities {
     }
 
     /// Updates the running pods from a trace event, and records any duplicate identity.
+    #[inline]
     pub fn hear(&mut self, heard: &Heard, store: &Store) {
         if !self.has_stateful_sets {
             return;

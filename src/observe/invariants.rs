@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Heard;
-use crate::base::{Id, IdVec, Span, Time};
+use crate::base::{Collect, Id, IdVec, Span, Time};
 use crate::world::ids::{GroupId, NodeId, PodId};
 use crate::world::messages::fact::Fact;
 use crate::world::spec::Spec;
@@ -150,7 +150,7 @@ pub struct Invariants {
 impl Invariants {
     /// Creates the self-checks for a run of this cluster.
     pub fn new(spec: &Spec) -> Invariants {
-        let probed = spec.apps.iter().map(|app| app.readiness.is_some()).collect();
+        let probed = spec.apps.iter().map(|app| app.readiness.is_some()).collect_vec();
         Invariants { has_readiness_probe: probed, ..Invariants::default() }
     }
 
@@ -158,6 +158,7 @@ impl Invariants {
     ///
     /// # Errors
     /// Returns the self-check that failed.
+    #[inline]
     pub fn hear(&mut self, heard: &Heard, store: &Store) -> Result<(), Broken> {
         if heard.at < self.last_event_time {
             return Err(Broken::Time { from: self.last_event_time, to: heard.at });

@@ -3,7 +3,7 @@
 
 use super::availability;
 use super::figures::{Figures, First};
-use crate::base::{DynSort, Span, Time};
+use crate::base::{Collect, DynSort, Span, Time};
 use crate::config::Entry;
 use crate::world::ids::AppId;
 use crate::world::messages::fact::Fact;
@@ -61,7 +61,7 @@ impl Default for Objective {
             max_api_gap: None,
             max_api_degraded: None,
             completion: Completion::MustComplete,
-            laws: CATALOG.iter().map(Law::name).collect(),
+            laws: CATALOG.iter().map(Law::name).collect_vec(),
         }
     }
 }
@@ -418,7 +418,7 @@ fn check_availability(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> 
     if matches!(evidence.ending.0, Ending::Horizon(_)) {
         return None;
     }
-    let mut down: Vec<_> = availability::down(evidence.figures, evidence.spec).collect();
+    let mut down = availability::down(evidence.figures, evidence.spec).collect_vec();
     down.dyn_sort_by_key(|(app, first)| (first.at, *app));
     let (app, first) = *down.first()?;
     let (asked, healthy) = (&evidence.spec.apps[app], evidence.figures.apps[app].healthy);

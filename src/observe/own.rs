@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::figures::{Figures, First};
 use super::laws::Breach;
-use crate::base::{Span, Time};
+use crate::base::{Collect, Span, Time};
 use crate::world::ids::AppId;
 use crate::world::spec::Spec;
 use crate::world::store::{NodeReady, Store};
@@ -154,7 +154,7 @@ pub enum Shown {
 impl Watched {
     /// Starts tracking these custom invariants.
     pub fn new(laws: &[Law]) -> Watched {
-        Watched { invariants: laws.iter().map(|law| (law.clone(), None)).collect() }
+        Watched { invariants: laws.iter().map(|law| (law.clone(), None)).collect_vec() }
     }
     /// Whether there are no custom invariants.
     pub fn is_empty(&self) -> bool {

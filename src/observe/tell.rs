@@ -2,7 +2,7 @@
 
 pub use super::causes::leading_to;
 use super::trace::{Names, Record, Trace};
-use crate::base::{Id, Span};
+use crate::base::{Collect, Id, Span};
 use crate::world::ids::{AppId, FaultId, MasterId, NodeId, PodId};
 use crate::world::messages::fact::{Fact, RolloutStage, StepPhase, Unit};
 use crate::world::store::{Component, Endpoint, NodeReady};
@@ -343,8 +343,7 @@ pub(crate) fn causal_chain_to(trace: &Trace, record: &Record) -> Vec<String> {
 
 fn causal_chain_at(trace: &Trace, effect_index: usize) -> Vec<String> {
     let places = leading_to(trace, effect_index);
-    let mut lines: Vec<String> =
-        places.iter().map(|place| describe_record(&trace.records[*place], &trace.names)).collect();
+    let mut lines = places.iter().map(|place| describe_record(&trace.records[*place], &trace.names)).collect_vec();
     if lines.len() > MAX_CHAIN_EVENTS {
         let cut = lines.len() - MAX_CHAIN_EVENTS;
         lines.splice(1..=cut, [format!("... {cut} events omitted")]);

@@ -1,5 +1,6 @@
 //! The options of a proof.
 
+use crate::base::Collect;
 use crate::config::nearest;
 use crate::fault::{FaultEntry, FaultSet};
 use crate::observe::laws;
@@ -42,7 +43,7 @@ impl Default for Ask {
     fn default() -> Ask {
         Ask {
             faults: 1,
-            kinds: Own::default().all_faults().filter(|kind| kind.set.within(FaultSet::Independent)).collect(),
+            kinds: Own::default().all_faults().filter(|kind| kind.set.within(FaultSet::Independent)).collect_vec(),
             laws: None,
             seeds: 10_000,
             bound: 0.001,
@@ -120,7 +121,7 @@ pub fn kinds_with(names: &[String], own: &Own) -> Result<Vec<&'static FaultEntry
         let of = |set: &FaultSet| kind.set.within(*set) && names.iter().any(|name| name == set.name());
         names.iter().any(|name| name == kind.entry.name) || FaultSet::ALL.iter().any(of)
     };
-    Ok(own.all_faults().filter(asked).collect())
+    Ok(own.all_faults().filter(asked).collect_vec())
 }
 
 /// Resolves names of built-in invariants.

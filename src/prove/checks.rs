@@ -9,6 +9,7 @@ use serde::Serialize;
 
 use super::findings::operators;
 use super::remedies::{Cause, ScenarioIndex};
+use crate::base::Collect;
 use crate::observe::laws::{self, Completion};
 use crate::scenario::Scenario;
 use crate::strategy::typed_drain;
@@ -175,7 +176,7 @@ pub fn all(plan: &Scenario) -> Vec<Finding> {
         let name = rule.name;
         (rule.check)(&index).into_iter().map(move |(message, help)| Finding { rule: name, message, help })
     };
-    CATALOG.iter().flat_map(found).collect()
+    CATALOG.iter().flat_map(found).collect_vec()
 }
 
 /// The workloads that receive requests.
@@ -203,7 +204,7 @@ fn check_workloads_with_clients(
 ) -> MessagesWithFixes {
     workloads_with_clients(index)
         .filter_map(|(id, app)| Some(message_with_fix(index, id, cause, message(id, app)?)))
-        .collect()
+        .collect_vec()
 }
 
 fn check_no_clients(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
@@ -213,7 +214,7 @@ fn check_no_clients(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     served
         .map(|app| (message, format!("add an [app.{}.traffic.users] table with the keys `from` and `rps`", app.name)))
         .into_iter()
-        .collect()
+        .collect_vec()
 }
 
 /// Reports the new node requirements of the Kubernetes versions that the upgrade reaches. Skipped for a managed control
@@ -226,7 +227,7 @@ fn check_node_requirements(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     let found = |need: &Need| {
         message_with_fix_text(format!("starting with Kubernetes 1.{}, {}", need.minor, need.what), need.help)
     };
-    crossed.filter(|_| !plane.managed).map(found).collect()
+    crossed.filter(|_| !plane.managed).map(found).collect_vec()
 }
 
 fn check_no_pre_stop(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
@@ -308,7 +309,7 @@ fn check_pdbs(
         let message = format!("PodDisruptionBudget `{}` {problem}", budget.name);
         applies(spec.evictions_allowed(budget), pods).then(|| message_with_fix(index, evicted, cause, message))
     };
-    spec.budgets.iter().filter_map(found).collect()
+    spec.budgets.iter().filter_map(found).collect_vec()
 }
 
 fn check_pdb_allows_no_eviction(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
@@ -338,7 +339,7 @@ fn check_drain_refuses_pods(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
         Some(message_with_fix(index, id, cause, message))
     };
     let evicted = index.plan.spec.apps.entries().filter(|(_, app)| !app.is_daemon() && app.replicas > 0);
-    evicted.filter_map(refused).collect()
+    evicted.filter_map(refused).collect_vec()
 }
 
 fn check_bare_pods(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
@@ -348,7 +349,7 @@ fn check_bare_pods(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     let message = |app: &AppSpec| {
         format!("the pods of `{}` have no controller, so they are not recreated after eviction", app.name)
     };
-    bare.map(|(id, app)| message_with_fix(index, id, Cause::NotRecreated, message(app))).collect()
+    bare.map(|(id, app)| message_with_fix(index, id, Cause::NotRecreated, message(app))).collect_vec()
 }
 
 fn check_local_volume(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
@@ -367,7 +368,7 @@ fn check_local_volume(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
         )),
         (false, true) => None,
     };
-    bound.filter_map(|(id, app)| Some(message_with_fix(index, id, Cause::LocalVolume, message(app)?))).collect()
+    bound.filter_map(|(id, app)| Some(message_with_fix(index, id, Cause::LocalVolume, message(app)?))).collect_vec()
 }
 
 fn check_all_on_one_node(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
@@ -396,7 +397,7 @@ fn check_ready_before_serving(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
         };
         Some(message_with_fix(index, id, cause, message))
     };
-    workloads_with_clients(index).filter_map(found).collect()
+    workloads_with_clients(index).filter_map(found).collect_vec()
 }
 
 fn check_operator_pdbs(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
@@ -406,7 +407,7 @@ fn check_operator_pdbs(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
             format!("workload `{}` blocks every drain of its node: {}", index.app(app).name, explanation_clause(cause));
         Some(message_with_fix(index, app, cause, message))
     };
-    index.plan.layout.operators.applications.iter().filter_map(found).collect()
+    index.plan.layout.operators.applications.iter().filter_map(found).collect_vec()
 }
 
 fn check_quorums(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
@@ -415,7 +416,7 @@ fn check_quorums(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
         let message = format!("workload `{}` can lose its quorum: {}", index.app(app).name, explanation_clause(cause));
         Some(message_with_fix(index, app, cause, message))
     };
-    index.plan.layout.operators.applications.iter().filter_map(found).collect()
+    index.plan.layout.operators.applications.iter().filter_map(found).collect_vec()
 }
 
 /// The explanation of a cause as a clause within a sentence.
@@ -440,7 +441,7 @@ fn check_eviction_webhooks(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
             }),
         }
     };
-    index.plan.spec.webhooks.entries().filter_map(found).collect()
+    index.plan.spec.webhooks.entries().filter_map(found).collect_vec()
 }
 
 fn check_drain_capacity(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
@@ -476,7 +477,7 @@ fn check_drain_capacity(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
             )
         })
     };
-    spec.pools.entries().filter_map(tight).collect()
+    spec.pools.entries().filter_map(tight).collect_vec()
 }
 
 fn check_etcd_failure_tolerance(index: &ScenarioIndex<'_>) -> MessagesWithFixes {

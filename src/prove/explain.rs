@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::reference::reference;
-use crate::base::{CollectBTreeSet, DynSort};
+use crate::base::{Collect, DynSort};
 use crate::observe::propagation_outage::{PropagationOutage, longest_request_risk_period};
 use crate::observe::trace::{Record, Trace};
 use crate::observe::{laws, tell};
@@ -33,14 +33,14 @@ pub fn reason(finished: &Finished, reason: &Reason) -> Vec<String> {
 }
 
 pub(super) fn indented_lines(steps: &[Step]) -> Vec<String> {
-    steps.iter().map(|step| format!("{}{}", "  ".repeat(step.depth), step.text)).collect()
+    steps.iter().map(|step| format!("{}{}", "  ".repeat(step.depth), step.text)).collect_vec()
 }
 
 /// The causal chain of a violation. Empty if the run has no trace.
 pub fn steps(finished: &Finished, reason: &Reason) -> Vec<Step> {
     let line = finished.outcome.upgrade.runbook_line_of_violation(reason).filter(|_| finished.trace.is_some());
     let line = line.map(|line| Step { depth: 0, text: format!("runbook line {line}"), reference: None });
-    line.into_iter().chain(events_leading_to(finished, reason)).collect()
+    line.into_iter().chain(events_leading_to(finished, reason)).collect_vec()
 }
 
 fn events_leading_to(finished: &Finished, reason: &Reason) -> Vec<Step> {
@@ -121,7 +121,7 @@ fn explain_longest_period_at_risk(
     steps.extend(
         causal_chain(trace, absence.start_event_index).into_iter().map(|step| Step { depth: step.depth + 1, ..step }),
     );
-    let ends: BTreeSet<usize> = [absence.end_event_index, exposure.last_api_timeout(trace), exposure.end_event_index]
+    let ends = [absence.end_event_index, exposure.last_api_timeout(trace), exposure.end_event_index]
         .into_iter()
         .flatten()
         .collect_set();
@@ -143,7 +143,7 @@ fn explain_quorum_loss(trace: &Trace, last_record_index: usize) -> Vec<Step> {
             _ => {}
         }
     }
-    let mut stops: Vec<usize> = down.into_values().collect();
+    let mut stops = down.into_values().collect_vec();
     stops.dyn_sort();
     let mut steps = Vec::new();
     for stop in stops {
@@ -179,7 +179,7 @@ fn explain_blocker(finished: &Finished) -> Vec<Step> {
     // Several nodes may be draining at once, so prefer the phase that led to the refused eviction.
     let own = refused.and_then(|place| tell::leading_to(trace, place).into_iter().find(is_step));
     let began = own.or_else(|| (0..trace.records.len()).rfind(is_step));
-    let mut steps: Vec<Step> = began.into_iter().map(|place| causal_chain_step(trace, place, 0)).collect();
+    let mut steps = began.into_iter().map(|place| causal_chain_step(trace, place, 0)).collect_vec();
     steps.extend(refused.map(|place| causal_chain_step(trace, place, 1)));
     if let Some(blocker) = &finished.outcome.upgrade.blocker {
         steps.push(Step {

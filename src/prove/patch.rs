@@ -41,7 +41,6 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
-use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 use serde::Serialize;
@@ -53,7 +52,7 @@ use super::review::{self, AssumptionReview};
 use super::stored::batch::{BatchRunner, Failed, Work, catch_run_failure};
 #[cfg(feature = "cli")]
 use crate::base::Version;
-use crate::base::{CollectBTreeSet, DynSort};
+use crate::base::{Collect, DynSort};
 use crate::config::Setting;
 use crate::import::patch::{
     APPLY_SCRIPT_FILE_NAME, PatchDraft, PatchOutcome as Planned, SettingChangeRequest, patch_folder_files, plan_patches,
@@ -145,8 +144,7 @@ impl Patch {
     /// # Errors
     /// If the files cannot be imported.
     pub fn new(advice: &Advice, scenario: &Scenario, files: &Files, options: &Options) -> Result<Patch, Unusable> {
-        let requests: Vec<SettingChangeRequest> =
-            advice.changes.iter().map(|change| patch_request(change.path.clone(), change)).collect();
+        let requests = advice.changes.iter().map(|change| patch_request(change.path.clone(), change)).collect_vec();
         Ok(Patch::from_draft(advice, plan_patches(files, options, scenario.spec.control_plane.from, &requests)?))
     }
 
@@ -159,8 +157,7 @@ impl Patch {
         version: Version,
         path: impl Fn(&Needed) -> String,
     ) -> Patch {
-        let requests: Vec<SettingChangeRequest> =
-            advice.changes.iter().map(|change| patch_request(path(change), change)).collect();
+        let requests = advice.changes.iter().map(|change| patch_request(path(change), change)).collect_vec();
         let next = format!("{}.{}", version.major, version.minor.saturating_add(1));
         let options = Options { to: Some(next), ..Options::default() };
         Patch::from_draft(advice, plan_patches(files, &options, version, &requests).unwrap_or_default())
@@ -185,13 +182,14 @@ impl Patch {
         }
         let note =
             |(message, objects): (&String, &Vec<String>)| Note { objects: objects.clone(), message: message.clone() };
-        let restarts = draft.files.iter().filter(|file| file.restarts_pods).map(|file| file.title.clone()).collect();
-        Patch { included, manual, notes: draft.objects_by_review_note.iter().map(note).collect(), restarts, draft }
+        let restarts =
+            draft.files.iter().filter(|file| file.restarts_pods).map(|file| file.title.clone()).collect_vec();
+        Patch { included, manual, notes: draft.objects_by_review_note.iter().map(note).collect_vec(), restarts, draft }
     }
 
     /// The files of the patch folder, as names and contents: a kustomize component, and a script that runs kubectl.
     pub fn files(&self) -> Vec<(String, String)> {
-        let manual: Vec<&str> = self.manual.iter().map(|change| change.instruction.as_str()).collect();
+        let manual = self.manual.iter().map(|change| change.instruction.as_str()).collect_vec();
         patch_folder_files(&self.draft.files, &manual)
     }
 
@@ -202,9 +200,9 @@ impl Patch {
     pub fn kubectl_commands(&self, folder: &std::path::Path) -> Vec<Vec<String>> {
         let command = |file: &crate::import::patch::PatchFile| {
             let path = folder.join(&file.name).to_string_lossy().into_owned();
-            ["kubectl".to_owned()].into_iter().chain(file.kubectl_args.iter().cloned()).chain([path]).collect()
+            ["kubectl".to_owned()].into_iter().chain(file.kubectl_args.iter().cloned()).chain([path]).collect_vec()
         };
-        self.draft.files.iter().map(command).collect()
+        self.draft.files.iter().map(command).collect_vec()
     }
 
     /// The input files that contain objects. Empty if the objects come from a live cluster or a dump of one.
@@ -229,7 +227,7 @@ impl Patch {
     pub fn verify(&self, patched: &Scenario, seeds: u64, work: &mut Work<'_>) -> Result<Verified, Failed> {
         let runner = BatchRunner::new(work)?;
         let patch_only = Trial::run_seeds(patched, seeds, &runner)?;
-        let sets: Vec<String> = self.manual.iter().map(|change| format!("{}={}", change.path, change.value)).collect();
+        let sets = self.manual.iter().map(|change| format!("{}={}", change.path, change.value)).collect_vec();
         let complete =
             || scenario::parse_with(&patched.name, &scenario::document(patched), (&sets, None), &patched.own);
         let complete = (!sets.is_empty()).then(complete).and_then(Result::ok);
@@ -273,7 +271,7 @@ impl SeedResult {
         };
         let by_app = outcome.requests.by_app.into_iter();
         let affected =
-            by_app.filter(|(_, share)| share.lost > 0 || share.exposed_s > 0.0).map(|(name, _)| name).collect();
+            by_app.filter(|(_, share)| share.lost > 0 || share.exposed_s > 0.0).map(|(name, _)| name).collect_vec();
         SeedResult { seed, verdict: outcome.verdict, metrics: figures, affected_workloads: affected }
     }
 }
@@ -289,7 +287,7 @@ impl Trial {
         if advice.verdict != self.verdict && !has_other_seeds {
             (advice.verdict, advice.caveats) = (self.verdict, self.caveats.clone());
             (advice.after, advice.findings) = (self.figures, self.findings.clone());
-            advice.remains = self.findings.iter().map(Remains::from_finding).collect();
+            advice.remains = self.findings.iter().map(Remains::from_finding).collect_vec();
         }
     }
 
@@ -326,14 +324,14 @@ impl Trial {
             })
             .map(|it| Some(SeedResult::from_run(*seed, it.outcome))),
         };
-        let all: Vec<u64> = (1..=seeds).collect();
+        let all = (1..=seeds).collect_vec();
         let samples: Vec<SeedResult> =
             runner.map_parallel(&all, sample).into_iter().filter_map(Result::transpose).collect::<Result<_, _>>()?;
         let reviewed = |seed| {
             let run = || review::run_with_progress(plan, seed, watch(), runner.work_for_nested_search().progress);
             catch_run_failure(seed, Vec::new, run).map(|it| it.outcome)
         };
-        let mut failing: Vec<&SeedResult> = samples.iter().filter(|it| it.verdict != Verdict::Holds).collect();
+        let mut failing = samples.iter().filter(|it| it.verdict != Verdict::Holds).collect_vec();
         // A seed's failure may be due only to assumed infrastructure. In that case the next failing seed decides the
         // verdict.
         failing.dyn_sort_by_key(|sample| (sample.verdict != Verdict::Refuted, sample.seed));
@@ -346,7 +344,7 @@ impl Trial {
             failing.remove(0);
         };
         let highest = |figure: fn(&Came) -> f64| samples.iter().map(|it| figure(&it.metrics)).fold(0.0, f64::max);
-        let affected: BTreeSet<&String> = failing.iter().flat_map(|sample| &sample.affected_workloads).collect_set();
+        let affected = failing.iter().flat_map(|sample| &sample.affected_workloads).collect_set();
         Ok(Trial {
             verdict: outcome.verdict,
             seed: outcome.seed,
@@ -358,7 +356,7 @@ impl Trial {
                 seconds: highest(|it| it.seconds),
                 extra_node_hours: highest(|it| it.extra_node_hours),
             },
-            affected: affected.into_iter().cloned().collect(),
+            affected: affected.into_iter().cloned().collect_vec(),
             reason: outcome.reasons.first().map(|reason| reason.message.clone()),
             caveats: outcome.caveats,
             findings: outcome.findings,
@@ -370,12 +368,12 @@ impl Trial {
 fn manual_instruction(change: &Needed, strategy: &str) -> String {
     let value = change.value.trim_matches('"');
     let setting = |key: &str| {
-        let mut entries: Vec<_> = CATALOG.iter().map(|it| it.entry).collect();
+        let mut entries = CATALOG.iter().map(|it| it.entry).collect_vec();
         entries.dyn_sort_by_key(|entry| entry.name != strategy);
         let about = |setting: &Setting| format!(" {}", setting.about);
         entries.iter().flat_map(|entry| entry.settings).find(|it| it.key == key).map(about).unwrap_or_default()
     };
-    match change.path.split('.').collect::<Vec<_>>()[..] {
+    match change.path.split('.').collect_vec()[..] {
         ["app", name, "on_sigterm"] if value == "drain" => format!(
             "Application {name}: on SIGTERM, stop accepting connections, answer on open ones with `Connection: close` \
              or GOAWAY, and finish the requests in flight."

@@ -13,7 +13,7 @@ use super::assess::weighing::poisson_pmf;
 use super::report::count_phrase;
 use super::stored::batch::{BatchRunner, Failed, Work, catch_run_failure};
 use super::{probability, progress};
-use crate::base::{DynSort, Name, Span, Time};
+use crate::base::{Collect, DynSort, Name, Span, Time};
 use crate::config::nearest;
 use crate::engine::Draws;
 use crate::fault::Trigger;
@@ -282,7 +282,7 @@ impl<'a> FaultRates<'a> {
             Trigger::Every(mean) => period.as_secs_f64() / mean.as_secs_f64(),
             Trigger::At(_) | Trigger::Phase { .. } => 0.0,
         });
-        Ok(FaultRates { plan, period, expected_arrivals: arrivals.collect() })
+        Ok(FaultRates { plan, period, expected_arrivals: arrivals.collect_vec() })
     }
 
     fn expected_faults(&self) -> f64 {
@@ -300,7 +300,7 @@ impl<'a> FaultRates<'a> {
             });
             Some((Time::from_nanos(1 + draw.below(self.period.as_nanos().max(1))), fault?))
         };
-        let mut times: Vec<(Time, usize)> = (0..faults).filter_map(arrival).collect();
+        let mut times = (0..faults).filter_map(arrival).collect_vec();
         times.dyn_sort();
         let reached = catch_run_failure(seed, Vec::new, || {
             let mut run = Simulation::new(self.plan, seed, false)?;
@@ -328,7 +328,7 @@ fn estimate_by_fault_count(
         let mut reached = 0;
         for from in (0..runs).step_by(RUNS_PER_BATCH as usize) {
             runner.report_progress(&progress::sampling_stage_name(faults), from, runs);
-            let seeds: Vec<u64> = (from + 1..=runs.min(from + RUNS_PER_BATCH)).collect();
+            let seeds = (from + 1..=runs.min(from + RUNS_PER_BATCH)).collect_vec();
             let one = |seed: &u64| match stop.load(Ordering::Relaxed) {
                 true => Err(Failed::Stopped),
                 false => rates.rare_event_occurs(request.distance, faults, *seed),
@@ -369,7 +369,7 @@ fn estimate_by_splitting(
         level_thresholds: levels,
         stop: runner.stop_flag(),
     };
-    let seeds: Vec<u64> = (1..=request.replicates).collect();
+    let seeds = (1..=request.replicates).collect_vec();
     let mut replicates: Vec<Replicate> = Vec::new();
     for batch in seeds.chunks(runner.thread_count().max(1) * 2) {
         runner.report_progress("running replicates", replicates.len() as u64, request.replicates);
@@ -387,14 +387,14 @@ fn estimate_by_splitting(
         runs: passed.runs,
         reached: passed.reached,
     };
-    let levels = course.level_thresholds.iter().zip(&estimate.levels).map(figures).collect();
+    let levels = course.level_thresholds.iter().zip(&estimate.levels).map(figures).collect_vec();
     Ok(ProbabilityEstimate { probability: estimate.mean, interval: estimate.interval, levels })
 }
 
 /// The distances of the splitting levels, in descending order from below `healthy_distance` to 0.
 fn splitting_level_distances(healthy_distance: u32) -> Vec<u32> {
     let count = healthy_distance.min(MAX_SPLITTING_LEVELS);
-    (1..=count).map(|level| healthy_distance - healthy_distance * level / count.max(1)).collect()
+    (1..=count).map(|level| healthy_distance - healthy_distance * level / count.max(1)).collect_vec()
 }
 
 fn build_rare_event_result(plan: &Scenario, request: &RareAsk, estimated: ProbabilityEstimate) -> RareFound {

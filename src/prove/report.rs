@@ -17,7 +17,7 @@ use super::explore::sampled::Sampled;
 use super::explore::singles::{Alike, Singles};
 use super::minimize::counterexample::Counterexample;
 use super::stored::tally::Tally;
-use crate::base::{DynSort, Span};
+use crate::base::{Collect, DynSort, Span};
 use crate::sim::caveats::Caveats;
 use crate::sim::outcome::{LIMIT, ScenarioId, Verdict};
 use crate::statistics::sequential::{Decision, confidence_sequence};
@@ -166,9 +166,9 @@ impl QuietDay {
                 let day = QuietDay { faults: faults.clone(), exposed_s, lasts: ordinary.lasts, in_upgrade_s };
                 (ordinary.in_upgrade.saturating_sub(ordinary.exposed), day)
             })
-            .collect();
+            .collect_vec();
         all.dyn_sort_by_key(|(more, _)| std::cmp::Reverse(*more));
-        all.into_iter().map(|(_, day)| day).collect()
+        all.into_iter().map(|(_, day)| day).collect_vec()
     }
 }
 

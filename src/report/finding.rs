@@ -1,7 +1,7 @@
 //! One-sentence summary of a run, used as the first line of the text report and as the title of the timeline.
 
 use super::figures::{about, count, counted, length};
-use crate::base::Version;
+use crate::base::{Collect, Version};
 use crate::observe::trace::Trace;
 use crate::sim::Outcome;
 use crate::sim::outcome::{DURATION, Reason, UpgradeResult, Verdict};
@@ -101,6 +101,6 @@ pub fn versions(trace: &Trace) -> Option<(Version, Version)> {
         let Fact::NodeRegistered { version, .. } = record.fact else { return None };
         Some(version)
     });
-    let all: Vec<Version> = trace.versions.iter().copied().chain(registered).collect();
+    let all = trace.versions.iter().copied().chain(registered).collect_vec();
     Some((*all.iter().min()?, *all.iter().max()?))
 }

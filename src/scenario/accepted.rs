@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::context::ReadContext;
 use super::{ObjectName, Scenario};
-use crate::base::{CollectBTreeSet, Id, IdVec, IntOrPercent};
+use crate::base::{Collect, Id, IdVec, IntOrPercent};
 use crate::config::{Item, Problem, code, nearest};
 use crate::world::ids::AppId;
 use crate::world::spec::{BudgetRule, ClusterLayout, EvictionAnswer, Keeper, LastCopyPolicy, OperatorPdb, Spec};
@@ -94,7 +94,7 @@ pub(super) fn read_accepted_findings(
 /// Removes the drain blockers, such as PodDisruptionBudgets, of workloads whose `blocks` finding is accepted.
 pub(super) fn remove_accepted_drain_blockers(accepted: &AcceptedFindings, spec: &mut Spec, layout: &mut ClusterLayout) {
     let blockers = accepted.iter().filter(|(_, severity)| *severity == Severity::Blocks);
-    let blockers: BTreeSet<AppId> = blockers.map(|(app, _)| *app).collect_set();
+    let blockers = blockers.map(|(app, _)| *app).collect_set();
     if !blockers.is_empty() {
         remove_eviction_blockers(spec, layout, &blockers);
     }
@@ -104,7 +104,7 @@ pub(super) fn remove_accepted_drain_blockers(accepted: &AcceptedFindings, spec: 
 /// upgrade. With the blockers, the simulation would end at the first blocked eviction and hide what happens on the
 /// remaining nodes.
 fn remove_eviction_blockers(spec: &mut Spec, layout: &mut ClusterLayout, apps: &BTreeSet<AppId>) {
-    let allowed: Vec<u32> = spec.budgets.iter().map(|budget| spec.evictions_allowed(budget)).collect();
+    let allowed = spec.budgets.iter().map(|budget| spec.evictions_allowed(budget)).collect_vec();
     let mut covered = BTreeSet::new();
     for (budget, allowed) in spec.budgets.iter_mut().zip(allowed) {
         if !budget.apps.iter().any(|app| apps.contains(app)) {

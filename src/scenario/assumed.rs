@@ -3,12 +3,10 @@
 //! Each entry repeats the assumed values and names the workloads, client groups or node pools that have them. An entry
 //! applies to one of these only until that value is edited or overridden.
 
-use std::collections::BTreeMap;
-
 use serde_json::{Map, Value as Json, json};
 
 use super::context::{ReadContext, closed_object_schema};
-use crate::base::CollectBTreeMap;
+use crate::base::Collect;
 use crate::config::printed::printed_value;
 use crate::config::{Item, Place, Reader, SourceId, Table, Value, ValueKind};
 
@@ -132,27 +130,27 @@ impl AssumptionTopic {
             AssumptionTopic::Strategy => child_table_mut(root, STRATEGY_TABLE_KEY)
                 .map(|table| (STRATEGY_TABLE_KEY.to_owned(), table))
                 .into_iter()
-                .collect(),
+                .collect_vec(),
             AssumptionTopic::NodeCount | AssumptionTopic::NodeSize => {
                 let pools =
                     root.get_mut("node_pool").and_then(as_array_mut).into_iter().flatten().filter_map(as_table_mut);
-                pools.filter_map(|pool| Some((as_str(pool.get("name")?)?.to_owned(), pool))).collect()
+                pools.filter_map(|pool| Some((as_str(pool.get("name")?)?.to_owned(), pool))).collect_vec()
             }
             AssumptionTopic::PreStop
             | AssumptionTopic::Lameduck
             | AssumptionTopic::Sigterm
-            | AssumptionTopic::StartUp => named_child_tables_mut(root, "app").collect(),
+            | AssumptionTopic::StartUp => named_child_tables_mut(root, "app").collect_vec(),
             AssumptionTopic::LoadBalancer => named_child_tables_mut(root, "app")
                 .filter_map(|(name, app)| Some((name, child_table_mut(app, "load_balancer")?)))
-                .collect(),
+                .collect_vec(),
             AssumptionTopic::Replication(_) => named_child_tables_mut(root, "app")
                 .filter_map(|(name, app)| Some((name, child_table_mut(app, "replication")?)))
-                .collect(),
+                .collect_vec(),
             AssumptionTopic::KeepAlive | AssumptionTopic::RequestRate => named_child_tables_mut(root, "app")
                 .flat_map(|(name, app)| {
                     named_child_tables_mut(app, "traffic").map(move |(group, it)| (format!("{name}/{group}"), it))
                 })
-                .collect(),
+                .collect_vec(),
         }
     }
 }
@@ -204,11 +202,10 @@ pub(super) fn drop_overridden_assumptions(root: &mut Table, file: Option<SourceI
     let is_override = |value: &Value| matches!((value.place, file), (Place::At(from, _), Some(file)) if from != file);
     for topic in AssumptionTopic::ALL {
         let Some(entries) = assumed.get_mut(topic.id()).and_then(as_array_mut) else { continue };
-        let subjects: BTreeMap<String, &mut Table> = topic.applicable_tables(root).into_iter().collect_map();
+        let subjects = topic.applicable_tables(root).into_iter().collect_map();
         entries.retain_mut(|entry| {
             let Some(entry) = as_table_mut(entry) else { return true };
-            let values: Vec<Option<String>> =
-                topic.scenario_keys().iter().map(|key| entry.get(key).map(printed_value)).collect();
+            let values = topic.scenario_keys().iter().map(|key| entry.get(key).map(printed_value)).collect_vec();
             let is_unchanged = |name: &str| {
                 subjects.get(name).is_some_and(|subject| {
                     topic.scenario_keys().iter().zip(&values).all(|(key, assumed)| match (subject.get(key), assumed) {
@@ -254,7 +251,7 @@ pub(super) fn read_assumptions(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Ve
 fn read_assumption(topic: AssumptionTopic, mut reader: Reader<'_>) -> AssumedValues {
     let values =
         topic.scenario_keys().iter().filter_map(|key| Some((*key, printed_value(reader.required(key).value()?))));
-    let values = values.collect();
+    let values = values.collect_vec();
     let of = match topic == AssumptionTopic::Strategy {
         true => vec![STRATEGY_TABLE_KEY.to_owned()],
         false => reader
@@ -263,7 +260,7 @@ fn read_assumption(topic: AssumptionTopic, mut reader: Reader<'_>) -> AssumedVal
             .iter()
             .filter_map(Item::string)
             .map(str::to_owned)
-            .collect(),
+            .collect_vec(),
     };
     reader.finish();
     AssumedValues { topic, values, applies_to: of }
@@ -299,9 +296,9 @@ pub(super) fn assumptions_json_schema() -> Json {
                 json!({ "description": format!("{about} This is the value that it chose for the setting `{key}`.") }),
             )
         };
-        let mut keys: Vec<(&str, Json)> = topic.scenario_keys().iter().map(value).collect();
+        let mut keys = topic.scenario_keys().iter().map(value).collect_vec();
         keys.extend((topic != AssumptionTopic::Strategy).then(|| (ASSUMPTION_APPLIES_TO_KEY, of.clone())));
-        let required: Vec<&str> = keys.iter().map(|(key, _)| *key).collect();
+        let required = keys.iter().map(|(key, _)| *key).collect_vec();
         let entry = closed_object_schema(keys.into_iter().collect(), &required);
         (topic.id().to_owned(), json!({ "type": "array", "items": entry, "description": about }))
     };

@@ -1,6 +1,6 @@
 //! Custom strategies, fault kinds and invariants that a program using the library adds to the built-in ones.
 
-use crate::base::DynSort;
+use crate::base::{Collect, DynSort};
 use crate::config::{Diagnostics, Entry, Place, Problem, code, nearest};
 use crate::fault::{self, FaultEntry, UnknownFault};
 use crate::observe::own::Law;
@@ -97,8 +97,8 @@ impl Own {
         let report = |message: String, help: &str| {
             problems.report(Problem::error(code::VALUE, message, Place::Nowhere).help(help));
         };
-        let mut strategies: Vec<&str> = self.all_strategies().map(|strategy| strategy.entry.name).collect();
-        let mut faults: Vec<&str> = self.all_faults().map(|kind| kind.entry.name).collect();
+        let mut strategies = self.all_strategies().map(|strategy| strategy.entry.name).collect_vec();
+        let mut faults = self.all_faults().map(|kind| kind.entry.name).collect_vec();
         for (what, names) in [("strategies", &mut strategies), ("fault kinds", &mut faults)] {
             names.dyn_sort();
             for pair in names.windows(2).filter(|pair| pair[0] == pair[1]) {

@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde_json::{Value as Json, json};
 
 use super::context::{ReadContext, closed_object_schema};
-use crate::base::CollectBTreeSet;
+use crate::base::Collect;
 use crate::config::{Item, Problem, Reader, code, nearest};
 
 /// Input that could not be simulated and could hide a violation. Unless it is accepted, the verdict cannot be `holds`.
@@ -43,9 +43,9 @@ impl Gap {
 pub(super) fn read_gaps(ctx: &mut ReadContext<'_>, root: &mut Reader<'_>) -> Vec<Gap> {
     let accept = root.optional("accept");
     ctx.resolved_toml.write_key_if_set("accept", &accept);
-    let mut gaps: Vec<Gap> = root.optional("gap").tables().into_iter().map(|table| read_gap(ctx, table)).collect();
-    let known: BTreeSet<&str> = gaps.iter().map(|gap| gap.id.as_str()).collect_set();
-    let accepted: BTreeSet<&str> =
+    let mut gaps = root.optional("gap").tables().into_iter().map(|table| read_gap(ctx, table)).collect_vec();
+    let known = gaps.iter().map(|gap| gap.id.as_str()).collect_set();
+    let accepted =
         accept.items().iter().filter_map(|item| validate_accepted_gap_or_finding(ctx, item, &known)).collect_set();
     for gap in &mut gaps {
         gap.accepted = accepted.contains(gap.id.as_str());

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 
 use super::context::{toml_key, toml_string};
 use super::{Own, Scenario, assumed, cloud};
+use crate::base::Collect;
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Key, Override, Place, Table, Value, ValueKind};
 use crate::strategy::entry::ManagedProvider;
@@ -72,7 +73,7 @@ pub(super) fn apply_common_cloud_provider(base: &Scenario, variants: &mut [&mut 
         ));
         set_managed_control_plane_key(root, value);
     }
-    notes.into_iter().collect()
+    notes.into_iter().collect_vec()
 }
 
 /// Sets `cluster.control_plane.managed` to the provider of a strategy with a managed control plane, unless it is set.

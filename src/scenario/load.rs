@@ -1,6 +1,6 @@
 //! Loads a scenario from TOML and applies overrides, returning either a valid scenario or all validation errors.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
 
@@ -10,7 +10,7 @@ use super::settings::{key_hints, presets};
 use super::upgrade::pool_strategy::PoolStrategies;
 use super::upgrade::{fault, strategy};
 use super::{Limits, Own, assumed, runbook, wrong_file_type};
-use crate::base::{CollectBTreeSet, IdVec, Ratio, Span};
+use crate::base::{Collect, IdVec, Ratio, Span};
 use crate::config::{
     Diagnostics, Key, Override, Place, Problem, Record, Severity, SourceId, Sources, Table, Value, ValueKind, mistakes,
     parse as parse_text, records, render, render_wrapped,
@@ -108,9 +108,9 @@ impl Scenario {
             _ => &[],
         });
         let accepted = accepted.filter_map(|id| if let ValueKind::String(id) = &id.kind { Some(id) } else { None });
-        let all: BTreeSet<&String> = accepted.chain(ids).collect_set();
+        let all = accepted.chain(ids).collect_set();
         let value = |id: &String| Value { kind: ValueKind::String(id.clone()), place: Place::Nowhere };
-        let all = ValueKind::Array(all.into_iter().map(value).collect());
+        let all = ValueKind::Array(all.into_iter().map(value).collect_vec());
         let mut table = self.table.clone();
         insert_or_replace_key(&mut table, "accept", all);
         let changed = from_table(&self.name, table, &self.own)?;

@@ -19,7 +19,7 @@ use super::upgrade::{fault, intermediate_versions, objective, probe, strategy};
 use super::workload::workload_limit::collect_time_at_risk_limits;
 use super::workload::{app, network, operators, pdb, rollout, traffic, webhook};
 use super::{Limits, ObjectName, Own, checks};
-use crate::base::{IdVec, Span};
+use crate::base::{Collect, IdVec, Span};
 use crate::config::quantity::{is_label, label_of};
 use crate::config::{Diagnostics, Reader, Table};
 use crate::strategy::checks::skew::SkewPolicy;
@@ -97,8 +97,8 @@ fn collect_parsed_layout<'k>(
     ParsedLayout {
         control_plane: &cluster.control_plane_options.node_group,
         hides_control_plane: cluster.control_plane_options.is_hidden,
-        pools: pools.iter().map(|pool| &pool.nodes).collect(),
-        apps: apps.iter().map(|app| &app.pods).collect(),
+        pools: pools.iter().map(|pool| &pool.nodes).collect_vec(),
+        apps: apps.iter().map(|app| &app.pods).collect_vec(),
         quotas,
         allows_pending_pods: cluster.allows_pending_pods,
         controller_limits: cluster.control_plane_options.controller_limits,
@@ -171,7 +171,7 @@ pub(super) fn read_scenario_tables(root: &Table, name: &str, own: &Own, problems
         limits,
         verdict_settings: scope,
         resolved_toml: ctx.resolved_toml.text().to_owned(),
-        presets: ctx.presets.into_iter().collect(),
+        presets: ctx.presets.into_iter().collect_vec(),
     }
 }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::context::{toml_key, toml_string};
 use super::upgrade::fault::{self, FaultTargetCluster};
 use super::upgrade::strategy;
+use crate::base::Collect;
 use crate::config::{
     Diagnostics, Override, Place, Problem, Reader, SourceId, Sources, Table, TextSpan, Value, ValueKind, code,
 };
@@ -92,7 +93,7 @@ impl Scenario {
         let runbook = Arc::clone(self.runbook()?);
         let names =
             self.object_names.iter().map(|it| WorkloadName { namespace: it.namespace.clone(), name: it.name.clone() });
-        Some(Box::new(RunbookRun::new(&self.strategy.values, runbook, names.collect())))
+        Some(Box::new(RunbookRun::new(&self.strategy.values, runbook, names.collect_vec())))
     }
 }
 
@@ -116,7 +117,7 @@ pub(in crate::scenario) fn parse_runbook_and_add_faults(
         .errors
         .iter()
         .map(|error| (error.line, Problem::error(code::VALUE, &error.message, Place::Nowhere).help(&error.help)));
-    let mut errors: Vec<(usize, Problem)> = syntax.collect();
+    let mut errors = syntax.collect_vec();
     let mut faults = Vec::new();
     for command in &runbook.faults {
         let found = Diagnostics::new();
@@ -148,7 +149,7 @@ fn trimmed_line_ranges(text: &str) -> Vec<TextSpan> {
         next += line.len() + 1;
         TextSpan::new(start, start + line.trim().len())
     };
-    text.split('\n').map(span).collect()
+    text.split('\n').map(span).collect_vec()
 }
 
 /// Reads a `fault` command as if it were a `[[fault]]` table.
@@ -165,7 +166,7 @@ fn parse_fault_command(
         Value { kind, place: Place::Nowhere }
     };
     let keys = command.key_values.iter().map(|(name, text)| (name.as_str(), text.as_str())).chain([("at", "0s")]);
-    let entries = keys.map(|(name, text)| (toml_key(name, Place::Nowhere), value(text))).collect();
+    let entries = keys.map(|(name, text)| (toml_key(name, Place::Nowhere), value(text))).collect_vec();
     let table = Table { entries, place: Place::Nowhere };
     let mut lower = ReadContext::new(&table, custom_catalog, problems);
     let (mut specs, _) = fault::read_fault(&mut lower, Reader::new(&table, problems), cluster)?;

@@ -1,7 +1,7 @@
 //! Scales a scenario's client traffic, for `--load`.
 
 use super::load::Scenario;
-use crate::base::Rate;
+use crate::base::{Collect, Rate};
 use crate::config::printed::printed_key;
 use crate::world::spec::{Connections, RateStep};
 
@@ -22,7 +22,7 @@ pub fn more_load(plan: &Scenario, times: f64) -> Vec<String> {
         }
         if !group.steps.is_empty() {
             let step = |step: &RateStep| format!("{{ at = \"{}\", rps = {:.6} }}", step.at, rps(step.rate));
-            let steps: Vec<String> = group.steps.iter().map(step).collect();
+            let steps = group.steps.iter().map(step).collect_vec();
             sets.push(format!("{path}.steps=[{}]", steps.join(", ")));
         }
     }

@@ -32,6 +32,7 @@ use super::workload::service_balancer_records::SERVICE_LOAD_BALANCER_PRESETS;
 use super::workload::traffic_records::{CLIENT_GROUP_TABLE, REQUEST_RATE_WAVE_TABLE};
 use super::workload::webhook::WEBHOOK_TABLE;
 use super::workload::{network, operators};
+use crate::base::Collect;
 use crate::fault::{Aim, CATALOG as FAULTS};
 use crate::strategy::CATALOG as STRATEGIES;
 use crate::strategy::delivery::CATALOG as DELIVERIES;
@@ -117,7 +118,7 @@ fn section_json_schema(section: &TableDefinition, extra_properties: &[(&str, Jso
 /// The JSON Schema of a preset key: a preset name, a table that overrides a preset, or one of `other_choices`. The
 /// default is `none` if that is in `other_choices`, or else the first preset.
 fn preset_key_json_schema(presets: &PresetCatalog, other_choices: &[&str]) -> Json {
-    let names: Vec<&str> = presets.presets.iter().map(|preset| preset.entry.name).collect();
+    let names = presets.presets.iter().map(|preset| preset.entry.name).collect_vec();
     let name = json!({ "type": "string", "enum": names, "default": names[0] });
     let mut table = section_json_schema(presets.presets[0], &[("preset", name)], &[]);
     // Remove each property's `default` from the schema, because the defaults differ between presets.
@@ -249,7 +250,7 @@ fn app_schema() -> Json {
         "type": "object", "propertyNames": { "pattern": DNS_LABEL_PATTERN },
         "additionalProperties": client_group_schema()
     });
-    let removed: Vec<&str> = crate::world::behaviour::removed_apis::REMOVED_APIS.iter().map(|api| api.name).collect();
+    let removed = crate::world::behaviour::removed_apis::REMOVED_APIS.iter().map(|api| api.name).collect_vec();
     let mut more = layout::workload_schema_properties();
     more.extend([
         ("role", super::workload::role::role_json_schema()),
@@ -333,8 +334,8 @@ fn client_group_schema() -> Json {
 /// completion.
 fn tagged_union_schema(tag_key: &str, json_pointer: &str, variants: impl Iterator<Item = Json>) -> Json {
     let name = |schema: &Json| schema["properties"][tag_key]["const"].clone();
-    let mut variants: Vec<Json> = variants.collect();
-    let names: Vec<Json> = variants.iter().map(name).collect();
+    let mut variants = variants.collect_vec();
+    let names = variants.iter().map(name).collect_vec();
     let mut schema = json!({});
     for (at, name) in names.iter().enumerate().rev() {
         schema = Json::Object(if_key_equals_schema(
@@ -494,7 +495,7 @@ fn probe_schema() -> Json {
 }
 
 fn objective_schema() -> Json {
-    let names: Vec<&str> = crate::observe::laws::CATALOG.iter().map(crate::observe::laws::Law::name).collect();
+    let names = crate::observe::laws::CATALOG.iter().map(crate::observe::laws::Law::name).collect_vec();
     let laws = json!({ "type": "array", "items": { "type": "string", "enum": names } });
     let with_faults = section_json_schema(&OBJECTIVE_TABLE, &[("laws", laws.clone())], &[]);
     let faults = json!({

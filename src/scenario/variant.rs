@@ -6,6 +6,7 @@ use serde_json::{Value as Json, json};
 
 use super::context::ReadContext;
 use super::upgrade::strategy;
+use crate::base::Collect;
 use crate::config::printed::{printed_key, printed_value};
 use crate::config::{Item, Key, Override, Place, Problem, Table, Value, ValueKind, code};
 
@@ -73,7 +74,7 @@ fn strategy_name(value: &Value) -> Option<(&str, Place)> {
 pub(super) fn take_variant_tables(root: &mut Table) -> Vec<VariantTable> {
     let Some(at) = root.entries.iter().position(|(key, _)| key.name == VARIANT_TABLE_KEY) else { return Vec::new() };
     let ValueKind::Array(items) = root.entries.remove(at).1.kind else { return Vec::new() };
-    items.iter().filter_map(parse_variant).collect()
+    items.iter().filter_map(parse_variant).collect_vec()
 }
 
 fn parse_variant(item: &Value) -> Option<VariantTable> {
@@ -82,11 +83,11 @@ fn parse_variant(item: &Value) -> Option<VariantTable> {
     let strategy = table.get("strategy").and_then(strategy_name).map(|(name, place)| (name.to_owned(), place));
     let mut changes = Vec::new();
     visit_leaf_values(table, &[], &mut |keys, value| {
-        let path: Vec<&str> = keys.iter().map(|key| key.name.as_str()).collect();
+        let path = keys.iter().map(|key| key.name.as_str()).collect_vec();
         let selects_strategy = strategy.is_some() && matches!(path[..], ["strategy"] | ["strategy", "name"]);
         if path != ["name"] && !selects_strategy {
             let segment = |name: &&str| if name.contains('*') { (*name).to_owned() } else { printed_key(name) };
-            let path: Vec<String> = path.iter().map(segment).collect();
+            let path = path.iter().map(segment).collect_vec();
             changes.push(VariantOverride {
                 parsed: Override::from_keys(keys, value.clone()),
                 text: format!("{}={}", path.join("."), printed_value(value)),

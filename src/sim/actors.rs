@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::outcome::PdbBlock;
 use super::{end_state, pre_upgrade_problems};
-use crate::base::{DynSort, Id, Time};
+use crate::base::{Collect, DynSort, Id, Time};
 use crate::observe::figures::Figures;
 use crate::scenario::Scenario;
 use crate::strategy::machinery::Window;
@@ -165,9 +165,9 @@ impl ActorRunners {
     pub(super) fn log_messages(&self) -> Vec<(Time, String)> {
         let told = |driver: &ActorRunner| {
             let by = driver.background_name.map_or(String::new(), |name| format!("{name}: "));
-            driver.log_messages.iter().map(|(at, text)| (*at, format!("{by}{text}"))).collect::<Vec<_>>()
+            driver.log_messages.iter().map(|(at, text)| (*at, format!("{by}{text}"))).collect_vec()
         };
-        let mut all: Vec<(Time, String)> = self.runners.iter().flat_map(told).collect();
+        let mut all = self.runners.iter().flat_map(told).collect_vec();
         all.dyn_sort_by_key(|(at, _)| *at);
         all
     }
@@ -182,7 +182,7 @@ impl ActorRunners {
         let webhooks = world.api().refusing().map(|refusing| describe_webhook_rejection(refusing, world));
         let reasons =
             webhooks.chain(driver.wait_reasons.iter().flat_map(NotYet::each).map(|why| describe_wait(why, world)));
-        let mut reasons: Vec<String> = reasons.filter(|reason| given.insert(reason.clone())).collect();
+        let mut reasons = reasons.filter(|reason| given.insert(reason.clone())).collect_vec();
         let more = reasons.len().saturating_sub(3);
         reasons.truncate(3);
         let more = if more > 0 { format!("; and {more} more") } else { String::new() };
@@ -443,7 +443,7 @@ fn describe_wait(wait_reason: &NotYet, world: &World) -> String {
             }
             let budgets = world.store().budgets_of(object.app).iter();
             let names = budgets.map(|budget| world.spec().budgets[budget.index()].name.clone());
-            let names: Vec<String> = names.collect();
+            let names = names.collect_vec();
             let pending = pending_pod_clause(object.app, world);
             format!("PodDisruptionBudget {} blocks eviction of pod {pod}{pending}", names.join(", "))
         }
@@ -459,7 +459,7 @@ fn describe_wait(wait_reason: &NotYet, world: &World) -> String {
             format!("the maintenance window is closed until {} into the run", opens.since(Time::ZERO))
         }
         NotYet::Several(part) => {
-            part.blocked().iter().map(|wait_reason| describe_wait(wait_reason, world)).collect::<Vec<_>>().join("; ")
+            part.blocked().iter().map(|wait_reason| describe_wait(wait_reason, world)).collect_vec().join("; ")
         }
     }
 }

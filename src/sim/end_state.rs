@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::outcome::NodeCount;
-use crate::base::{CollectBTreeSet, Id, Span, Time, Version};
+use crate::base::{Collect, Id, Span, Time, Version};
 use crate::observe::figures::{Figures, StepSpan};
 use crate::scenario::Scenario;
 use crate::strategy::Target;
@@ -69,7 +69,7 @@ pub(super) fn check_all_nodes_upgraded(world: &World) -> Result<(), String> {
         let group = pool.map_or("the control plane".to_owned(), |pool| format!("node pool {}", spec.pools[pool].name));
         format!("{} of {} in {group}", tally.outdated, tally.nodes)
     };
-    let mut parts: Vec<String> = groups.iter().take(MAX_LISTED_NODE_GROUPS).map(describe).collect();
+    let mut parts = groups.iter().take(MAX_LISTED_NODE_GROUPS).map(describe).collect_vec();
     if groups.len() > MAX_LISTED_NODE_GROUPS {
         parts.push("others in further node pools".to_owned());
     }
@@ -99,7 +99,7 @@ pub(super) fn final_nodes(world: &World) -> Vec<NodeCount> {
         count.ready += u64::from(object.exists && object.ready == NodeReady::True);
         count.cordoned += u64::from(object.exists && object.unschedulable);
     }
-    counts.into_values().collect()
+    counts.into_values().collect_vec()
 }
 
 pub(super) fn span_in_hours(time: Span) -> f64 {

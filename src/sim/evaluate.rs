@@ -7,7 +7,7 @@ use super::evidence::{self, EvidenceByWorkload};
 use super::outcome::*;
 use super::runbook::{self, RunbookFailureCause};
 use super::simulation::{LimitReached, Simulation};
-use crate::base::{CollectBTreeMap, Id, Span, Time};
+use crate::base::{Collect, Id, Span, Time};
 use crate::observe::applications::QuorumAndLeaderHistory;
 use crate::observe::figures::StepSpan;
 use crate::observe::laws::{self, Breach, Ending, Evidence};
@@ -63,7 +63,13 @@ pub(super) fn build_outcome(
         never_struck: run.faults.describe_unfired_faults(&run.world),
         faults_fired: if run.totals_only { Vec::new() } else { run.faults.fired_faults(&run.world, ended_at) },
         existing_problems: run.existing_problems.to_vec(),
-        scaled_to_zero: scenario.spec.apps.iter().filter(|app| app.replicas == 0).map(|app| app.name.clone()).collect(),
+        scaled_to_zero: scenario
+            .spec
+            .apps
+            .iter()
+            .filter(|app| app.replicas == 0)
+            .map(|app| app.name.clone())
+            .collect_vec(),
         impact: run.collect_client_impact(),
         verdict,
         reasons,
@@ -77,7 +83,7 @@ pub(super) fn build_outcome(
         requests,
         etcd: (!scenario.spec.control_plane.managed).then(|| collect_etcd_statistics(run, now)),
         applications: collect_replicated_app_statistics(run),
-        restores: figures.restores.iter().map(restore_statistics_from_event).collect(),
+        restores: figures.restores.iter().map(restore_statistics_from_event).collect_vec(),
         api: collect_api_statistics(run),
         probes: collect_probe_statistics(run),
         pods: collect_pod_statistics(run),
@@ -142,7 +148,7 @@ fn collect_probe_statistics(run: &Simulation) -> BTreeMap<String, BTreeMap<Strin
             target.map_or(LOAD_BALANCER_TARGET_LABEL.to_owned(), |master| format!("master-{}", master.index() + 1))
         };
         let targets = asked.targets(spec.control_plane.replicas).into_iter();
-        (asked.name.clone(), targets.map(|target| (label(target), series(probe, target))).collect())
+        (asked.name.clone(), targets.map(|target| (label(target), series(probe, target))).collect_map())
     };
     spec.probes.entries().map(of_probe).collect_map()
 }
@@ -181,11 +187,11 @@ fn violated_invariants(
         }),
         _ => (law.judge)(&evidence, &scenario.objective),
     };
-    let mut reasons: Vec<Reason> = asked
+    let mut reasons = asked
         .filter_map(|law| judge(law).map(|breach| (law, breach)))
         .filter(|(law, _)| law.name() != laws::AVAILABILITY || !evidence::is_unavailability_accepted(scenario, run))
         .map(|(law, breach)| violation_to_reason(law.name(), breach, trace))
-        .collect();
+        .collect_vec();
     if reasons.iter().any(|reason| reason.law == laws::NO_LOSS) {
         reasons.retain(|reason| reason.law != laws::NO_LOSS);
         reasons.extend(lost_request_violations(run, requests, trace));
@@ -236,7 +242,7 @@ fn lost_request_violations(run: &Simulation, requests: &Requests, trace: Option<
             cause: trace.map(|trace| tell::chain(trace, shows)).unwrap_or_default(),
         })
     };
-    Loss::ALL.into_iter().filter_map(reason).collect()
+    Loss::ALL.into_iter().filter_map(reason).collect_vec()
 }
 
 fn collect_request_statistics(run: &Simulation) -> Requests {
@@ -335,7 +341,7 @@ fn collect_pod_statistics(run: &Simulation) -> PodFigures {
     PodFigures {
         moves: run.statistics.moves(),
         max_moves_of_one: run.statistics.apps.iter().map(|app| app.moves_max).max().unwrap_or(0),
-        min_ready: if run.totals_only { BTreeMap::new() } else { names.zip(ready).collect() },
+        min_ready: if run.totals_only { BTreeMap::new() } else { names.zip(ready).collect_map() },
     }
 }
 
@@ -361,7 +367,7 @@ fn upgrade_summary(scenario: &Scenario, run: &Simulation, ending: &Ending) -> Up
         rollback_s: rollback.map(Span::as_secs_f64),
         maintenance_windows: window.and_then(|window| end_state::maintenance_windows_used(&run.statistics, window)),
         steps: Vec::new(),
-        remarks: remarks.collect(),
+        remarks: remarks.collect_vec(),
         commands: runbook.map(runbook::command_results).unwrap_or_default(),
         pdb_block,
         runbook_stop: runbook.and_then(RunbookFailureCause::of_run),
@@ -421,5 +427,5 @@ pub(super) fn steps_with_node_names(steps: &[StepSpan], node_names: &[&str], spe
         start_s: step.start.secs_f64(),
         end_s: step.end.map(Time::secs_f64),
     });
-    named.collect()
+    named.collect_vec()
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::Simulation;
 use super::actors::describe_eviction_denial;
 use super::pre_upgrade_problems::describe_exceeded_quota;
-use crate::base::Span;
+use crate::base::{Collect, Span};
 use crate::observe::applications::QuorumState;
 use crate::observe::covered::Covered;
 use crate::observe::harm::{Downtime, FailureSymptom, WorkloadImpact};
@@ -94,7 +94,7 @@ pub(super) fn collect_workload_evidence(run: &Simulation, ending: &Ending) -> Ev
     let Some(harms) = &run.impact_tracker else { return EvidenceByWorkload::new() };
     let (world, spec) = (&run.world, run.world.spec());
     let mut all: EvidenceByWorkload =
-        harms.workloads.iter().map(|(app, harm)| (*app, evidence_from_impact(world, *app, harm))).collect();
+        harms.workloads.iter().map(|(app, harm)| (*app, evidence_from_impact(world, *app, harm))).collect_map();
     for (app, _) in availability::down(&run.statistics, spec) {
         all.entry(app).or_default().ready_pods_if_unavailable = Some(run.statistics.apps[app].healthy);
     }
@@ -126,7 +126,7 @@ pub(super) fn collect_workload_evidence(run: &Simulation, ending: &Ending) -> Ev
 
 fn evidence_from_impact(world: &World, app: AppId, harm: &WorkloadImpact) -> WorkloadEvidence {
     let now = world.now();
-    let mut symptoms: Vec<_> = harm.symptoms.iter().collect();
+    let mut symptoms = harm.symptoms.iter().collect_vec();
     symptoms.sort_by_cached_key(|(_, effect)| std::cmp::Reverse(effect.at_risk.total(now)));
     let at_risk = Covered::union_duration(harm.symptoms.values().map(|effect| &effect.at_risk), now);
     let fails_completely = |group: &GroupId| {
@@ -139,8 +139,8 @@ fn evidence_from_impact(world: &World, app: AppId, harm: &WorkloadImpact) -> Wor
         time_at_risk: at_risk,
         lost_requests: harm.symptoms.values().map(|effect| effect.lost).sum(),
         had_outage: has_no_backend || at_risk >= MIN_OUTAGE_DURATION && harm.client_groups.iter().any(fails_completely),
-        symptoms: symptoms.into_iter().map(|(symptom, effect)| (*symptom, effect.first_event)).collect(),
-        client_groups_at_risk: harm.client_groups.iter().copied().collect(),
+        symptoms: symptoms.into_iter().map(|(symptom, effect)| (*symptom, effect.first_event)).collect_vec(),
+        client_groups_at_risk: harm.client_groups.iter().copied().collect_vec(),
         downtime: harm.longest_downtime(now),
         pdb_violation: harm.pdb_violation,
         ..WorkloadEvidence::default()

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use super::node_positions::{current_replica_in_slot_of, nodes_by_slot};
 use super::outcome::FiredFault;
 use super::progress::UpgradeProgress;
-use crate::base::{Id, Name, Ratio, Span, Time};
+use crate::base::{Collect, Id, Name, Ratio, Span, Time};
 use crate::engine::Draws;
 use crate::fault::{Aim, FaultSpec, PlanUnit, Strike, Target, Trigger, Victim};
 use crate::observe::Heard;
@@ -117,7 +117,7 @@ impl FaultInjector {
 
     /// Each fault's kind and target, for reports.
     pub(super) fn fault_labels(&self, world: &World) -> Vec<String> {
-        self.specs.iter().map(|spec| fault_label(spec, world)).collect()
+        self.specs.iter().map(|spec| fault_label(spec, world)).collect_vec()
     }
 
     /// The fraction of the upgrade's progress at which a fault fires, if that is its trigger.
@@ -143,7 +143,7 @@ impl FaultInjector {
         (0..self.specs.len())
             .filter(|index| self.first_injection_and_count[*index].is_none())
             .filter_map(describe)
-            .collect()
+            .collect_vec()
     }
 
     /// The faults that were injected, in the scenario's order. `upgrade_end` is when the upgrade tool ended, if it has.
@@ -160,7 +160,7 @@ impl FaultInjector {
                 is_recurring,
             })
         };
-        self.specs.iter().zip(&self.first_injection_and_count).filter_map(describe).collect()
+        self.specs.iter().zip(&self.first_injection_and_count).filter_map(describe).collect_vec()
     }
 
     /// Adds a fault that fires at `at`, or on its own trigger if `at` is `None`.
@@ -371,7 +371,7 @@ fn fault_arrival_random_streams(specs: &[FaultSpec], world: &World) -> Vec<Fault
         name: random_stream_name(&specs[..index], spec, world),
         sample_count: 0,
     };
-    specs.iter().enumerate().map(clock).collect()
+    specs.iter().enumerate().map(clock).collect_vec()
 }
 
 /// Names a fault's random stream. Faults with the same kind and target get an ordinal, so that they are independent.

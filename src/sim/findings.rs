@@ -3,6 +3,7 @@
 use serde::Serialize;
 
 use super::runbook::RunbookLine;
+use crate::base::Collect;
 pub use crate::scenario::{ObjectName, Severity};
 
 /// The closing words of a finding's suggested fix when the advice is to accept the outage.
@@ -84,6 +85,6 @@ impl Finding {
         let line = self.runbook.as_ref().filter(|line| !self.problem.contains(&line.to_string()));
         let line = line.map(|line| format!("It follows {line}."));
         let parts = [Some(self.explanation), self.details.as_deref(), line.as_deref(), affects.as_deref()];
-        parts.into_iter().flatten().collect::<Vec<_>>().join(" ")
+        parts.into_iter().flatten().collect_vec().join(" ")
     }
 }

@@ -3,7 +3,7 @@
 
 use super::faults::{FixedFaultTimes, ScriptedChange};
 use super::simulation::{Finished, InternalError, Simulation, Watch};
-use crate::base::Time;
+use crate::base::{Collect, Time};
 use crate::fault::{FaultSpec, PlanUnit};
 use crate::scenario::Scenario;
 use crate::world::ids::AppId;
@@ -73,7 +73,7 @@ impl Simulation {
             let unit = unit.filter(|_| !is_repeat);
             (!is_repeat || keeps_repeats).then_some(Begun { at: steps[index].start, unit, phase, index })
         };
-        (first_index..steps.len()).filter_map(begun).collect()
+        (first_index..steps.len()).filter_map(begun).collect_vec()
     }
 
     /// Converts a node or node group to the position by which fault triggers name it. `None` for a surge node.

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::simulation::Simulation;
-use crate::base::{Span, Time};
+use crate::base::{Collect, Span, Time};
 use crate::observe::failovers::ControlPlaneFailover;
 use crate::observe::figures::StepSpan;
 use crate::world::ids::{AppId, FaultId, GroupId};
@@ -92,7 +92,7 @@ impl Simulation {
             Unit::Masters => true,
             Unit::Pool(_) | Unit::Cluster => false,
         };
-        let steps: Vec<&StepSpan> = self.statistics.steps.iter().filter(is_control_plane).collect();
+        let steps = self.statistics.steps.iter().filter(is_control_plane).collect_vec();
         let is_planned = |handover: &&ControlPlaneFailover| {
             steps.iter().any(|step| {
                 (step.start..=step.end.unwrap_or(now) + FAILOVER_ATTRIBUTION_WINDOW).contains(&handover.from)
@@ -101,14 +101,14 @@ impl Simulation {
         RunClientImpact {
             workloads,
             at_risk_until: self.statistics.exposed.last_interval_end(now),
-            failovers: self.statistics.failovers.completed.iter().filter(is_planned).copied().collect(),
+            failovers: self.statistics.failovers.completed.iter().filter(is_planned).copied().collect_vec(),
             fault_injections: self
                 .statistics
                 .pod_removals
                 .injections
                 .iter()
                 .map(|(fault, first)| (*fault, first.at))
-                .collect(),
+                .collect_vec(),
         }
     }
 }

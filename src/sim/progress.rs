@@ -4,7 +4,7 @@
 //! the drained nodes until the end. So a worker counts as soon as its drain ends, its replacement or in-place upgrade
 //! starts, or it shuts down.
 
-use crate::base::{Id, Ratio};
+use crate::base::{Collect, Id, Ratio};
 use crate::world::cluster::World;
 use crate::world::messages::fact::{Fact, StepPhase, Unit};
 
@@ -21,8 +21,7 @@ impl UpgradeProgress {
     /// Creates the progress tracker at the start of a run, with no worker processed yet.
     pub(super) fn new(world: &World) -> UpgradeProgress {
         let pools = world.cloud().instances().iter().map(|instance| instance.pool);
-        let is_pending: Vec<bool> =
-            pools.map(|pool| pool.is_some_and(|pool| world.spec().pools[pool].upgrade)).collect();
+        let is_pending = pools.map(|pool| pool.is_some_and(|pool| world.spec().pools[pool].upgrade)).collect_vec();
         let total = is_pending.iter().filter(|is_pending| **is_pending).count() as u64;
         UpgradeProgress { is_node_pending: is_pending, total_workers: total, processed_workers: 0 }
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::{IdVec, Rate, Span, Time};
+use crate::base::{Collect, IdVec, Rate, Span, Time};
 use crate::observe::Heard;
 use crate::observe::trace::{Names, Trace};
 use crate::world::cluster::World;
@@ -68,7 +68,7 @@ impl TraceRecorder {
             return;
         }
         self.next_etcd_sample_at = now + ETCD_SAMPLE_INTERVAL;
-        let logs: Vec<(u64, u64)> = etcd.logs(now).collect();
+        let logs = etcd.logs(now).collect_vec();
         if self.etcd_log_samples.last().is_none_or(|(_, before)| *before != logs) {
             self.etcd_log_samples.push((now, logs));
         }
@@ -78,7 +78,7 @@ impl TraceRecorder {
     pub(super) fn into_trace(self, world: &World, faults: Vec<String>) -> Trace {
         let event = |place: usize| self.records[place].event;
         let begins = |place: &usize| *place == 0 || event(place - 1) != event(*place);
-        let mut by_event: Vec<u32> = (0..self.records.len()).filter(begins).map(|place| place as u32).collect();
+        let mut by_event = (0..self.records.len()).filter(begins).map(|place| place as u32).collect_vec();
         by_event.sort_unstable_by_key(|place| event(*place as usize));
         let instances = world.cloud().instances();
         Trace {
@@ -106,7 +106,7 @@ fn total_request_rate_timeline(world: &World) -> Vec<(Time, Rate)> {
     let all = |at: Time| groups.iter().fold(0_u64, |sum, group| sum.saturating_add(group.rate_at(at).micros()));
     let next = |at: Time| groups.iter().filter_map(|group| group.next_change(at)).min();
     let moments = std::iter::successors(Some(Time::ZERO), |at| next(*at).filter(|at| *at < world.now()));
-    moments.take(MAX_TRACED_REQUEST_RATE_CHANGES).map(|at| (at, Rate::from_micros(all(at)))).collect()
+    moments.take(MAX_TRACED_REQUEST_RATE_CHANGES).map(|at| (at, Rate::from_micros(all(at)))).collect_vec()
 }
 
 fn display_names(world: &World) -> Names {

@@ -5,7 +5,7 @@ use serde::Serialize;
 use super::fork::Held;
 use super::outcome::{Reason, Upgrade, UpgradeResult};
 use super::simulation::{InternalError, LimitReached, Simulation, Watch};
-use crate::base::Time;
+use crate::base::{Collect, Time};
 use crate::observe::laws::{self, Ending};
 use crate::scenario::Scenario;
 use crate::strategy::drain::DrainSettings;
@@ -100,7 +100,7 @@ pub(super) fn command_results(run: &RunbookRun) -> Vec<CommandResult> {
             is_disruptive: step.action.is_disruptive(),
         }
     });
-    results.collect()
+    results.collect_vec()
 }
 
 impl CommandResult {

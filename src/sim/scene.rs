@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::node_positions::{current_replica_in_slot_of, nodes_by_slot};
 use super::simulation::Simulation;
-use crate::base::{DynSort, Id, IdVec};
+use crate::base::{Collect, DynSort, Id, IdVec};
 use crate::fault::Target;
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId, ZoneId};
 use crate::world::messages::fact::{StepPhase, Unit};
@@ -89,6 +89,7 @@ pub struct Scene<'r> {
 pub(super) struct NodeUpgradeStatus(Vec<Vec<Progress>>);
 
 impl NodeUpgradeStatus {
+    #[inline]
     fn group_index(pool: Option<PoolId>) -> usize {
         pool.map_or(0, |pool| pool.index() + 1)
     }
@@ -182,7 +183,7 @@ impl Scene<'_> {
 
     /// The workload of each of these pods.
     pub fn apps_of(&self, pods: &[PodId]) -> Vec<AppId> {
-        pods.iter().map(|pod| self.run.world.store().pods().app(*pod)).collect()
+        pods.iter().map(|pod| self.run.world.store().pods().app(*pod)).collect_vec()
     }
 
     /// Returns an equivalence class ID, by workload and leader role, for a member of a replicated application, whose
@@ -220,9 +221,9 @@ impl Scene<'_> {
         let elsewhere = |(app, here): (&AppId, &u32)| {
             ((self.ready_pods[*app] - here).min(MAX_COUNTED_READY_PEERS), self.equivalence_class_ids[*app])
         };
-        let all: Vec<(u32, u32)> = here.iter().filter(|(_, here)| **here > 0).map(elsewhere).collect();
+        let all = here.iter().filter(|(_, here)| **here > 0).map(elsewhere).collect_vec();
         let fewest = all.iter().map(|(elsewhere, _)| *elsewhere).min().unwrap_or(MAX_COUNTED_READY_PEERS);
-        let mut apps: Vec<u32> = all.into_iter().filter(|(count, _)| *count == fewest).map(|(_, app)| app).collect();
+        let mut apps = all.into_iter().filter(|(count, _)| *count == fewest).map(|(_, app)| app).collect_vec();
         apps.extend(store.pods_on(*node).iter().filter_map(|pod| self.replica_role_class_id(*pod)));
         apps.dyn_sort();
         apps.dedup();

@@ -10,7 +10,7 @@ use super::faults::FaultInjector;
 use super::outcome::Outcome;
 use super::pre_upgrade_problems;
 use super::record::{self, TraceRecorder};
-use crate::base::{IdVec, Name, Ratio, Span, Time};
+use crate::base::{Collect, IdVec, Name, Ratio, Span, Time};
 use crate::engine::Dist;
 use crate::observe::Heard;
 use crate::observe::availability;
@@ -414,6 +414,7 @@ impl Simulation {
     }
 
     /// Passes the trace events of one simulation event to the observers.
+    #[inline]
     fn notify_observers(&mut self, event: u64, scheduled_before: u64) -> Result<(), InternalError> {
         let now = self.world.now();
         let scheduled = self.world.effects().queue.pushed();
@@ -421,9 +422,13 @@ impl Simulation {
             recorder.record_event_parent(event, scheduled_before, scheduled);
             recorder.sample_etcd_logs(now, self.world.etcd());
         }
-        if self.world.effects().facts.is_empty() {
-            return Ok(());
-        }
+        if self.world.effects().facts.is_empty() { Ok(()) } else { self.deliver_trace_events(event) }
+    }
+
+    /// Passes the pending trace events of simulation event number `event` to each observer and to the fault injector.
+    #[inline(never)]
+    fn deliver_trace_events(&mut self, event: u64) -> Result<(), InternalError> {
+        let now = self.world.now();
         let mut facts = std::mem::take(&mut self.world.effects().facts);
         let mut raft = false;
         let is_recorded = self.recorder.is_some() && !record::is_routine_kube_proxy_sync(&facts, &self.world);
@@ -500,12 +505,11 @@ impl Simulation {
         }
         // A large cluster has many upgrade steps. To limit peak memory, copy the node names into one string and drop
         // the cluster model before building the list of steps.
-        let labels: Vec<&str> = self.world.cloud().instances().iter().map(|instance| instance.label.as_str()).collect();
+        let labels = self.world.cloud().instances().iter().map(|instance| instance.label.as_str()).collect_vec();
         let labels = labels.join("\n");
         let steps = self.statistics.steps;
         drop(self.world);
-        outcome.upgrade.steps =
-            evaluate::steps_with_node_names(&steps, &labels.lines().collect::<Vec<&str>>(), &scenario.spec);
+        outcome.upgrade.steps = evaluate::steps_with_node_names(&steps, &labels.lines().collect_vec(), &scenario.spec);
         Ok(Finished { outcome, trace })
     }
 }

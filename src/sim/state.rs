@@ -2,6 +2,7 @@
 
 use super::scene::{MAX_COUNTED_READY_PEERS, Progress};
 use super::simulation::Simulation;
+use crate::base::Collect;
 use crate::world::ids::{AppId, NodeId};
 use crate::world::store::{Component, NodeReady};
 
@@ -71,9 +72,9 @@ impl WorkloadRedundancy {
 impl ClusterHealth {
     pub(super) fn measure(run: &Simulation, granularity: RecoveryCheckGranularity) -> ClusterHealth {
         let pods = match granularity {
-            RecoveryCheckGranularity::PodsPerNode => WorkloadHealth::PerNode(pods_per_node(run).collect()),
+            RecoveryCheckGranularity::PodsPerNode => WorkloadHealth::PerNode(pods_per_node(run).collect_vec()),
             RecoveryCheckGranularity::WorkloadRedundancy => WorkloadHealth::PerWorkload(
-                pods_per_node(run).map(|hosts| WorkloadRedundancy::from_pods_per_node(&hosts)).collect(),
+                pods_per_node(run).map(|hosts| WorkloadRedundancy::from_pods_per_node(&hosts)).collect_vec(),
             ),
         };
         ClusterHealth { infrastructure: InfrastructureHealth::measure(run), workloads: pods }
@@ -122,7 +123,7 @@ fn pods_per_node(run: &Simulation) -> impl Iterator<Item = PodsPerNode> {
         nodes.sort_unstable();
         let host =
             |pods: &[NodeId]| (reached.status_of(machines[pods[0]].pool, machines[pods[0]].slot), pods.len() as u32);
-        let mut hosts: PodsPerNode = nodes.chunk_by(NodeId::eq).map(host).collect();
+        let mut hosts: PodsPerNode = nodes.chunk_by(NodeId::eq).map(host).collect_vec();
         hosts.sort_unstable();
         hosts
     })

@@ -2,6 +2,7 @@
 //! apart.
 
 use super::actor::{Actor, Orders, Wait};
+use crate::base::Collect;
 use crate::world::messages::command::Answer;
 use crate::world::messages::reported::Reported;
 
@@ -29,7 +30,7 @@ impl ActorSequence {
     ) -> Wait {
         let own =
             |answer: &Answer| Some(Answer { order: answer.order.checked_sub(self.command_id_offset)?, ..*answer });
-        let answers: Vec<Answer> = answers.iter().filter_map(own).collect();
+        let answers = answers.iter().filter_map(own).collect_vec();
         let given = orders.commands.len();
         let wait = self.actor.act(cluster_view, &answers, orders);
         for (number, _) in &mut orders.commands[given..] {

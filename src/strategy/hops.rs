@@ -9,7 +9,7 @@ use super::actor::{Actor, Orders, Wait, Window};
 use super::actor_sequence::ActorSequence;
 use super::checks::skew::SkewPolicy;
 use super::plan_check::{Refusal, plan_check};
-use crate::base::Version;
+use crate::base::{Collect, Version};
 use crate::world::messages::command::Answer;
 use crate::world::messages::reported::{Goal, Reported};
 
@@ -43,7 +43,7 @@ pub fn each_minor(from: Version, to: Version) -> Vec<Version> {
         FINAL_PATCH_BY_MINOR_VERSION.iter().find(|(known, _)| *known == minor).map_or(0, |(_, patch)| *patch)
     };
     let between = (from.minor + 1..to.minor).map(|minor| Version::new(to.major, minor, last(minor)));
-    between.chain([to]).collect()
+    between.chain([to]).collect_vec()
 }
 
 /// Checks that the control plane may be upgraded from `from` through each of `hops`, the last of which is the target

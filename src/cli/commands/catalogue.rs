@@ -1,5 +1,6 @@
 //! `rollproof list`, `show`, `guide` and `schema`: the built-in reference documentation.
 
+use crate::base::Collect;
 use rollproof::config::{Entry, manual_within, nearest};
 use rollproof::observe::laws;
 use rollproof::report::compare_formats::{self, ComparisonFormat};
@@ -76,25 +77,25 @@ fn all_category_listings(columns: usize) -> Vec<CategoryListing> {
         manual_text: format!("{}: {}\n\n{}", format.name, format.about, of_compare(format)),
     }));
     vec![
-        category(ListCategory::Strategies, "strategies", strategies.collect()),
+        category(ListCategory::Strategies, "strategies", strategies.collect_vec()),
         category(ListCategory::Scenarios, "scenarios", scenarios::list_entries(columns)),
-        category(ListCategory::Rollouts, "rollouts", rollouts.collect()),
-        category(ListCategory::Faults, "faults", faults.collect()),
-        category(ListCategory::Actors, "actors", actors.collect()),
-        category(ListCategory::Laws, "laws", laws.collect()),
-        category(ListCategory::Formats, "formats", formats.collect()),
+        category(ListCategory::Rollouts, "rollouts", rollouts.collect_vec()),
+        category(ListCategory::Faults, "faults", faults.collect_vec()),
+        category(ListCategory::Actors, "actors", actors.collect_vec()),
+        category(ListCategory::Laws, "laws", laws.collect_vec()),
+        category(ListCategory::Formats, "formats", formats.collect_vec()),
     ]
 }
 
 fn entries_of_all_categories(columns: usize) -> Vec<ListEntry> {
-    all_category_listings(columns).into_iter().flat_map(|category| category.entries).collect()
+    all_category_listings(columns).into_iter().flat_map(|category| category.entries).collect_vec()
 }
 
 /// Prints the name and summary of each entry in the requested categories.
 pub(crate) fn run_list_command(args: &Args, list: &ListArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let asked = |category: &CategoryListing| list.kind.is_none_or(|kind| kind == category.kind);
     let columns = output_width(args, terminal);
-    let listed: Vec<CategoryListing> = all_category_listings(columns).into_iter().filter(asked).collect();
+    let listed = all_category_listings(columns).into_iter().filter(asked).collect_vec();
     let differences = args.verbose && list.kind == Some(ListCategory::Strategies);
     let page = match args.output {
         OutputFormat::Text if differences => STRATEGY_DIFFERENCES.to_owned(),
@@ -133,7 +134,7 @@ pub(crate) fn format_entries(list_entries: &[ListEntry], columns: usize) -> Stri
 
 fn categories_as_json(listed: &[CategoryListing]) -> String {
     let members = |category: &CategoryListing| -> Vec<serde_json::Value> {
-        category.entries.iter().map(|thing| json!({ "name": thing.name, "about": thing.summary })).collect()
+        category.entries.iter().map(|thing| json!({ "name": thing.name, "about": thing.summary })).collect_vec()
     };
     let all: serde_json::Map<String, serde_json::Value> =
         listed.iter().map(|category| (category.name.to_owned(), members(category).into())).collect();
@@ -146,7 +147,7 @@ pub(crate) fn run_show_command(args: &Args, show: &ShowArgs, terminal: &mut Term
     let mut things = entries_of_all_categories(columns);
     // Scenarios in subdirectories have no entry in `rollproof list`, so look them up by name.
     things.extend(scenarios::find_scenario_entry(&show.name, columns));
-    let names: Vec<&str> = things.iter().map(|thing| thing.name.as_str()).collect();
+    let names = things.iter().map(|thing| thing.name.as_str()).collect_vec();
     let name = aliases::resolve_name_or_alias(AliasedArgument::ShowArg, &show.name, &names);
     let Some(thing) = things.iter().find(|thing| Some(thing.name.as_str()) == name) else {
         let meant = nearest(&show.name, names).or_else(|| shipped::meant(&show.name));
@@ -173,7 +174,7 @@ fn print_alias_note(term: &str, name: &str, terminal: &Terminal) {
 
 /// Prints a page of the guide, or the list of pages.
 pub(crate) fn print_guide_page(page: Option<&str>, terminal: &mut Terminal) -> Result<Exit, Failure> {
-    let names: Vec<&str> = guide::PAGES.iter().map(|page| page.name).collect();
+    let names = guide::PAGES.iter().map(|page| page.name).collect_vec();
     let text = match page {
         None => {
             let line = |page: &guide::Page| format!("  {:<12} {}\n", page.name, page.about);

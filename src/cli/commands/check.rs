@@ -1,5 +1,6 @@
 //! `rollproof check`: validates a scenario and reports risky settings without simulating the upgrade.
 
+use crate::base::Collect;
 use rollproof::prove::checks;
 use rollproof::report::figures::{counted, listed};
 use rollproof::report::findings_text;
@@ -25,7 +26,7 @@ pub(crate) fn run_check_command(args: &Args, check: &CheckArgs, terminal: &mut T
     if check.resolved {
         terminal.print(scenario::resolved(&plan))?;
     } else if args.output == OutputFormat::Json {
-        let warnings: Vec<&str> = plan.warnings.messages().collect();
+        let warnings = plan.warnings.messages().collect_vec();
         let scenario = json!({ "name": plan.name, "hash": plan.hash });
         let findings = checks::all(&plan);
         let found = json!({
@@ -46,7 +47,7 @@ pub(crate) fn run_check_command(args: &Args, check: &CheckArgs, terminal: &mut T
 fn summary_line(warning_count: usize, finding_count: usize) -> String {
     let counts = [(warning_count, "warning"), (finding_count, "finding")];
     let some = counts.into_iter().filter(|(count, _)| *count > 0);
-    let told: Vec<String> = some.map(|(count, thing)| counted(count as u64, thing)).collect();
+    let told = some.map(|(count, thing)| counted(count as u64, thing)).collect_vec();
     if told.is_empty() { "no problems found".to_owned() } else { format!("valid scenario, with {}", listed(&told)) }
 }
 

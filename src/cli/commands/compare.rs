@@ -1,5 +1,6 @@
 //! `rollproof compare`: simulates the variants of a scenario on the same seeds, and writes the reports.
 
+use crate::base::Collect;
 use rollproof::SearchError;
 use rollproof::prove::Work;
 use rollproof::prove::compare::{Comparison, RiskOptions, Variant, draw_part};
@@ -74,7 +75,7 @@ pub(crate) fn compare_resuming_shards(
         let runs = run_with_progress_and_journal(flags, terminal, &mut journal, |work| {
             Ok(draw_part(&variants, flags.seeds, part, work)?)
         })?;
-        let plans: Vec<&Scenario> = std::iter::once(&base).chain(variants.iter().map(|one| &one.plan)).collect();
+        let plans = std::iter::once(&base).chain(variants.iter().map(|one| &one.plan)).collect_vec();
         let note = shard::ShardMetadata {
             grid: Some(grid),
             ..shard::ShardMetadata::new(part, reproduce_command(flags), &plans)
@@ -145,8 +146,7 @@ fn run_with_progress_and_journal<R>(
 
 /// Identifies a comparison by everything that its runs depend on, as one line of JSON.
 fn comparison_identity_json(base: &Scenario, variants: &[Variant], flags: &CompareArgs) -> String {
-    let plans: Vec<(&str, &str)> =
-        variants.iter().map(|variant| (variant.name.as_str(), variant.plan.hash.as_str())).collect();
+    let plans = variants.iter().map(|variant| (variant.name.as_str(), variant.plan.hash.as_str())).collect_vec();
     let mut question = json!({
         "scenario": base.hash, "plans": plans, "seeds": flags.seeds, "confidence": flags.confidence,
         "model": MODEL_VERSION, "program": env!("CARGO_PKG_VERSION"),
@@ -177,7 +177,7 @@ fn reproduce_command(flags: &CompareArgs) -> Vec<String> {
         option("--mtbf", flags.mtbf.map(|mtbf| mtbf.to_string()).unwrap_or_default());
         option("--bound", flags.bound.map(|bound| bound.to_string()).unwrap_or_default());
     }
-    option("--write", flags.write.iter().map(|format| format.name).collect::<Vec<_>>().join(","));
+    option("--write", flags.write.iter().map(|format| format.name).collect_vec().join(","));
     words
 }
 
@@ -218,7 +218,8 @@ fn load_input(flags: &CompareArgs, terminal: &Terminal) -> Result<ScenarioAndVar
                     with [[variant]] tables in the scenario";
         return Err(Failure::Input(format!("error: `compare` needs at least two variants\n  help: {help}")));
     }
-    let variants = grid.cells.iter().zip(plans).map(|(cell, plan)| Variant { name: cell.name.clone(), plan }).collect();
+    let variants =
+        grid.cells.iter().zip(plans).map(|(cell, plan)| Variant { name: cell.name.clone(), plan }).collect_vec();
     let base = match flags.plan.load {
         Some(_) => source.scenario(&ScenarioArgs { load: flags.plan.load, ..plan })?,
         None => base,
@@ -241,7 +242,7 @@ fn variants_recorded_in_shards(shards: &MergedShards<Drawn>) -> Result<ScenarioA
     Ok(ScenarioAndVariants {
         base,
         grid: shards.comparison_variant_grid().cloned().unwrap_or_default(),
-        variants: variants.collect(),
+        variants: variants.collect_vec(),
     })
 }
 

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::base::Collect;
 use rollproof::prove::explain::{Step, steps};
 use rollproof::prove::review;
 use rollproof::report::explain_text;
@@ -66,16 +67,16 @@ pub(crate) fn run_explain_command(
             let steps = steps(&finished, &reason);
             (reason, steps)
         })
-        .collect();
+        .collect_vec();
     let page = match args.output {
         OutputFormat::Text => explain_text::render(&finished.outcome, &chains, terminal.color_and_width()),
         OutputFormat::Json => {
             let step = |step: &Step| json!({ "depth": step.depth, "text": step.text, "reference": step.reference });
             let chain = |(reason, steps): &(sim::outcome::Reason, Vec<_>)| {
-                let steps: Vec<Json> = steps.iter().map(step).collect();
+                let steps = steps.iter().map(step).collect_vec();
                 json!({ "law": reason.law, "at_s": reason.at_s, "message": reason.message, "steps": steps })
             };
-            let all: Vec<Json> = chains.iter().map(chain).collect();
+            let all = chains.iter().map(chain).collect_vec();
             let findings = &finished.outcome.findings;
             format!(
                 "{:#}\n",

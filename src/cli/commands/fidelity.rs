@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use crate::base::Collect;
 use rollproof::fidelity::experiments::{self, CATALOG};
 use rollproof::fidelity::line::{Line, Problem, Unreadable, read};
 use rollproof::fidelity::report::Fidelity as Found;
@@ -23,7 +24,7 @@ pub(crate) fn run_fidelity_command(
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
     if let Some(only) = options.only.as_deref().filter(|only| experiments::find(only).is_none()) {
-        let names: Vec<&str> = CATALOG.iter().map(|experiment| experiment.name).collect();
+        let names = CATALOG.iter().map(|experiment| experiment.name).collect_vec();
         let help = format!("valid experiments: {}", names.join(", "));
         return Err(Failure::unknown_name("experiment", only, &help));
     }
@@ -70,7 +71,8 @@ pub(crate) fn run_fidelity_command(
 fn read_measurements(files: &[std::path::PathBuf]) -> Result<Vec<Line>, Unreadable> {
     let given = files.iter().map(|path| (path_string(path), read_file(path)));
     let own = fidelity::bundled().map(|(name, text)| (name.to_owned(), Ok(text.to_owned())));
-    let texts: Vec<(String, Result<String, Problem>)> = if files.is_empty() { own.collect() } else { given.collect() };
+    let texts: Vec<(String, Result<String, Problem>)> =
+        if files.is_empty() { own.collect_vec() } else { given.collect_vec() };
     let (mut lines, mut problems) = (Vec::new(), Vec::new());
     for (name, text) in texts {
         match text.map_err(|problem| Unreadable(vec![problem])).and_then(|text| read(&name, &text)) {
@@ -93,7 +95,7 @@ fn read_file(path: &Path) -> Result<String, Problem> {
 }
 
 fn input_failure(unreadable: &Unreadable) -> Failure {
-    let safe: Vec<String> = unreadable.to_string().lines().map(|line| escaped(line).into_owned()).collect();
+    let safe = unreadable.to_string().lines().map(|line| escaped(line).into_owned()).collect_vec();
     Failure::Input(safe.join("\n"))
 }
 

@@ -1,5 +1,6 @@
 //! `rollproof import`: converts manifests into a scenario on stdout, with warnings and a summary on stderr.
 
+use crate::base::Collect;
 use rollproof::import::{self, GATHER, Imported, Options, Wanted};
 use rollproof::report::formats::reproduce;
 use rollproof::report::json;
@@ -47,7 +48,7 @@ fn kubectl_export_command(flags: &ImportArgs, terminal: &Terminal) -> Result<Str
 }
 
 fn import_manifests(flags: &ImportArgs, terminal: &Terminal) -> Result<Imported, Failure> {
-    let paths: Vec<_> = flags.paths.iter().chain(&flags.filename).cloned().collect();
+    let paths = flags.paths.iter().chain(&flags.filename).cloned().collect_vec();
     let bytes =
         if paths.iter().any(|path| path.as_os_str() == "-") { stdin::read_stdin(terminal)? } else { Vec::new() };
     let wanted = Wanted {

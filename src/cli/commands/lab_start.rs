@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use crate::base::Collect;
 use rollproof::lab::{
     ANSWERS_FILE, FileSet, LAB_ID_FILE, LabDefinition, README_FILE, SETTINGS_FILE, blank_answers_file, builtin,
 };
@@ -50,7 +51,7 @@ pub(super) fn set_up_student_dirs(
     };
     match (format, planned.as_slice()) {
         (OutputFormat::Json, [one]) => terminal.print(&json::render(&to_json(one))),
-        (OutputFormat::Json, all) => terminal.print(&json::render(&all.iter().map(to_json).collect::<Vec<_>>())),
+        (OutputFormat::Json, all) => terminal.print(&json::render(&all.iter().map(to_json).collect_vec())),
         (OutputFormat::Text, [one]) => {
             terminal.print(&lab_text::render_lab_instructions(&one.lab, terminal.color_and_width()))?;
             if one.is_resumed {
@@ -130,7 +131,7 @@ pub(super) fn export_builtin_lab(
     write_files(dir, &files)?;
     match format {
         OutputFormat::Json => {
-            let paths: Vec<_> = files.keys().map(|name| dir.join(name).to_string_lossy().into_owned()).collect();
+            let paths = files.keys().map(|name| dir.join(name).to_string_lossy().into_owned()).collect_vec();
             terminal.print(&json::render(&serde_json::json!({ "lab": number, "files": paths })))
         }
         OutputFormat::Text => {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use crate::base::Collect;
 use rollproof::base::DynSort;
 use rollproof::lab::{
     Grader, GradingError, LAB_ID_FILE, LabDefinition, Progress, RUNBOOK_FILE, SCENARIO_FILE, State, StudentProgressRow,
@@ -138,7 +139,7 @@ fn looks_like_lab(dir: &Path) -> bool {
 /// The row for `student_path`, which lies in the class directory `class_dir`, before its lab is known.
 fn ungraded_status_row(class_dir: &Path, student_path: &Path) -> StudentProgressRow {
     let inner = student_path.strip_prefix(class_dir).unwrap_or(student_path);
-    let names: Vec<String> = inner.iter().map(|part| part.to_string_lossy().into_owned()).collect();
+    let names = inner.iter().map(|part| part.to_string_lossy().into_owned()).collect_vec();
     let own_name = || Some(file_name(student_path)).filter(|name| !name.is_empty()).unwrap_or_else(|| ".".to_owned());
     let progress = Progress {
         student: names.first().cloned().unwrap_or_else(own_name),
@@ -196,6 +197,6 @@ fn first_error_on_one_line(failure: &Failure) -> String {
     let text = failure.to_string();
     let is_excerpt = |line: &&str| line.trim_start_matches(|c: char| c == ' ' || c.is_ascii_digit()).starts_with('|');
     let first = text.split("\n\n").next().and_then(|block| block.split("\nerror: ").next()).unwrap_or_default();
-    let lines: Vec<&str> = first.lines().filter(|line| !is_excerpt(line)).map(str::trim).collect();
+    let lines = first.lines().filter(|line| !is_excerpt(line)).map(str::trim).collect_vec();
     lines.join(" ").trim_start_matches("error: ").replace(" help: ", "; ")
 }

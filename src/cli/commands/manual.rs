@@ -4,6 +4,7 @@ use clap::CommandFactory;
 use clap_complete::{Shell, generate};
 use clap_mangen::Man;
 
+use crate::base::Collect;
 use crate::cli::args::Args;
 use crate::cli::exit::{Exit, Failure};
 use crate::cli::output::terminal::Terminal;
@@ -25,7 +26,7 @@ pub(crate) fn print_man_page(subcommand: Option<&str>, terminal: &mut Terminal) 
         Some(name) => match all.find_subcommand(name) {
             Some(found) => found.clone(),
             None => {
-                let names: Vec<&str> = all.get_subcommands().map(clap::Command::get_name).collect();
+                let names = all.get_subcommands().map(clap::Command::get_name).collect_vec();
                 let help = format!("valid commands: {}", names.join(", "));
                 return Err(Failure::unknown_name("command", name, &help));
             }

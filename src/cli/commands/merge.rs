@@ -2,10 +2,9 @@
 //!
 //! The original command resumes from the shards' journals and runs whatever they lack. A missing shard is an error.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
-use crate::base::CollectBTreeSet;
+use crate::base::Collect;
 use rollproof::report::formats::reproduce;
 use rollproof::report::safe::escaped;
 
@@ -49,9 +48,9 @@ pub(crate) fn run_merge_command(args: &Args, options: &MergeArgs, terminal: &mut
 /// If any shards are missing, an error message that lists them and gives the command to run the first missing shard.
 fn missing_shards_error(parts: &[CompletedShard]) -> Option<String> {
     let first = parts.first()?;
-    let there: BTreeSet<u32> = parts.iter().map(|part| part.metadata.part).collect_set();
-    let missing: Vec<String> =
-        (1..=first.metadata.of).filter(|part| !there.contains(part)).map(|part| part.to_string()).collect();
+    let there = parts.iter().map(|part| part.metadata.part).collect_set();
+    let missing =
+        (1..=first.metadata.of).filter(|part| !there.contains(part)).map(|part| part.to_string()).collect_vec();
     let shard = format!("{}/{}", missing.first()?, first.metadata.of);
     let out = first.folder.ancestors().nth(2).filter(|out| *out != Path::new("")).unwrap_or(Path::new("."));
     let more = ["--shard", &shard, "--out", &out.to_string_lossy()].map(str::to_owned);

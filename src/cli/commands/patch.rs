@@ -4,6 +4,7 @@
 use std::fs;
 use std::path::{Component, Path, PathBuf};
 
+use crate::base::Collect;
 use rollproof::prove::Work;
 use rollproof::prove::advise::Advice;
 use rollproof::prove::patch::{Patch, Verified};
@@ -63,7 +64,7 @@ pub(crate) fn simulate_patched_manifests(
     }));
     let patched = source.scenario(&scenario_args).map_err(|it| patched_import_failure(&it))?;
     let still_open = |id: &String| patched.gaps.iter().any(|gap| gap.id == *id);
-    let accept: Vec<String> = accept.into_iter().filter(still_open).collect();
+    let accept = accept.into_iter().filter(still_open).collect_vec();
     let patched = patched.accepting(&accept).map_err(|it| patched_import_failure(&it))?;
     patch.verify(&patched, seeds, work).map_err(search_error_to_failure)
 }
@@ -87,7 +88,7 @@ pub(crate) fn write_folder_atomically(folder: &Path, files: &[(String, String)])
 
 fn command_words<const N: usize>(command_prefix: &str, paths: [&Path; N]) -> Vec<String> {
     let paths = paths.into_iter().map(|path| path_safe_as_argument(path).to_string_lossy().into_owned());
-    command_prefix.split(' ').map(str::to_owned).chain(paths).collect()
+    command_prefix.split(' ').map(str::to_owned).chain(paths).collect_vec()
 }
 
 /// Prefixes `./` to a path that starts with `-`, so that programs do not parse the path as an option.
@@ -167,7 +168,7 @@ fn steps_to_patch_kustomization(directory: &Path, patch_dir: &Path, is_rendered:
         let enter = (directory != Path::new(".")).then(|| command_words("cd", [directory]));
         return Some(Procedure::new(
             "Add the patch to your kustomization, and apply it:",
-            enter.into_iter().chain(add(&base)).collect(),
+            enter.into_iter().chain(add(&base)).collect_vec(),
         ));
     }
     let name = base.file_name()?.to_string_lossy();
@@ -181,7 +182,7 @@ fn steps_to_patch_kustomization(directory: &Path, patch_dir: &Path, is_rendered:
     ];
     let purpose =
         "Your kustomization renames or patches objects after its components, so apply the patch in an overlay:";
-    Some(Procedure::new(purpose, create.into_iter().chain(add(&overlay)).collect()))
+    Some(Procedure::new(purpose, create.into_iter().chain(add(&overlay)).collect_vec()))
 }
 
 /// Returns the steps that create a kustomization in the working directory. `None` if one exists already, if there are

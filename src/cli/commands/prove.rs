@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use crate::base::Collect;
 use rollproof::SearchError;
 use rollproof::fault::FaultEntry;
 use rollproof::prove::certificate::CertificateFile;
@@ -184,7 +185,7 @@ fn search_mode_from_flags(options: &ProveArgs) -> Manner {
 
 /// Everything that the proof's result depends on, as one line of JSON.
 fn proof_identity_json(scenario: &Scenario, request: &Ask, search_mode: Manner) -> String {
-    let kinds: Vec<&str> = request.kinds.iter().map(|kind| kind.entry.name).collect();
+    let kinds = request.kinds.iter().map(|kind| kind.entry.name).collect_vec();
     json!({
         "scenario": scenario.hash, "model": MODEL_VERSION, "program": env!("CARGO_PKG_VERSION"),
         "faults": request.faults, "kinds": kinds, "laws": request.laws, "seeds": request.seeds, "bound": request.bound,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
-use crate::base::CollectBTreeSet;
+use crate::base::Collect;
 use rollproof::report::safe::{escaped, wrapped};
 use rollproof::scenario::shipped;
 
@@ -36,7 +36,7 @@ pub(crate) fn list_entries(columns: usize) -> Vec<ListEntry> {
 
 /// The names of all built-in and local scenarios.
 fn scenario_names() -> BTreeSet<String> {
-    let mut names: BTreeSet<String> = shipped::ALL.iter().map(|one| one.name.to_owned()).collect_set();
+    let mut names = shipped::ALL.iter().map(|one| one.name.to_owned()).collect_set();
     for entry in file_names(Path::new("scenarios")) {
         names.extend(scenario_name_from_file_name(&entry));
         names.extend(file_names(Path::new(&format!("scenarios/{entry}"))).iter().filter_map(|inside| {
@@ -50,7 +50,7 @@ fn scenario_names() -> BTreeSet<String> {
 /// The file names in a directory. Empty if it cannot be read.
 fn file_names(folder: &Path) -> Vec<String> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
-    entries.filter_map(|entry| entry.file_name().into_string().ok()).collect()
+    entries.filter_map(|entry| entry.file_name().into_string().ok()).collect_vec()
 }
 
 /// The scenario name for a file name, or `None` if it does not end in `.toml`.

@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use crate::base::Collect;
 use rollproof::base::DynSort;
 use rollproof::lab::{
     self, FileSet, LabDefinition, SETTINGS_FILE, SOLUTION_FOLDER, START_FOLDER, TASK_FILE, builtin, review,
@@ -89,7 +90,7 @@ pub(crate) fn load_lab_folder(folder: &Path) -> Result<LabDefinition, Failure> {
         names.extend(files.map(|path| format!("{subfolder}/{}", file_name(&path))));
     }
     let texts = all_or_errors(names.iter().map(|name| read_file(&folder.join(name), LAB_FOLDER_FORMAT_HELP)))?;
-    let files: FileSet = names.into_iter().zip(texts).collect();
+    let files: FileSet = names.into_iter().zip(texts).collect_map();
     let lab = lab::parse_folder(folder.to_string_lossy().trim_end_matches('/'), &files).map_err(Failure::Input)?;
     if let Some(errors) = review::starting_file_errors(&lab, folder) {
         return Err(Failure::Input(errors));

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use crate::base::Collect;
 use rollproof::import::{Files, Input, Unusable};
 use rollproof::report::safe::escaped;
 
@@ -29,7 +30,7 @@ pub(crate) fn read_manifest_files(input: &Input, mut stdin: &[u8], terminal: &Te
     let files =
         input.read(&mut stdin, terminal.interrupt().flag()).map_err(|error| manifest_read_failure(&error, terminal))?;
     if let Some(role) = files.cluster_role() {
-        let role: Vec<_> = role.lines().map(escaped).collect();
+        let role = role.lines().map(escaped).collect_vec();
         terminal.print_note(&format!(
             "note: RBAC denied some kinds; an administrator can grant them with `kubectl apply`:\n---\n{}\n...",
             role.join("\n")
@@ -53,5 +54,5 @@ pub(crate) fn sources_as_cli_args(sources: &ManifestSources) -> Vec<String> {
     let option = |name: &str, path: &PathBuf| [name.to_owned(), path.to_string_lossy().into_owned()];
     let facts = sources.facts.iter().flat_map(|path| option("--facts", path));
     let profiles = sources.profiles.iter().flat_map(|path| option("--profile", path));
-    context.chain(sources.render.then(|| "--render".to_owned())).chain(facts).chain(profiles).collect()
+    context.chain(sources.render.then(|| "--render".to_owned())).chain(facts).chain(profiles).collect_vec()
 }

@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::Read;
 use std::path::{Component, Path, PathBuf};
 
+use crate::base::Collect;
 use rollproof::import::{self, Files, Imported, Options, import, is_manifests};
 use rollproof::report::figures::counted;
 use rollproof::report::formats::reproduce;
@@ -116,7 +117,8 @@ impl ScenarioSource {
             (Failure::Input(text), Some(file)) => Failure::Input(format!("{text}\n  help: did you mean `{file}`?")),
             (failure, _) => failure,
         };
-        let input = manifests::manifest_input(input_paths(scenario_args).cloned().collect(), &scenario_args.sources);
+        let input =
+            manifests::manifest_input(input_paths(scenario_args).cloned().collect_vec(), &scenario_args.sources);
         let files = manifests::read_manifest_files(&input, stdin, terminal).map_err(with_hint)?;
         let imported = import(&files, &options).map_err(|error| with_hint(Failure::Input(error.to_string())))?;
         let mut words = vec!["rollproof".to_owned(), "import".to_owned()];
@@ -124,7 +126,7 @@ impl ScenarioSource {
         words.extend(scenario_args.to.iter().flat_map(|to| ["--to".to_owned(), to.clone()]));
         let command = reproduce(&words);
         let warnings = imported.warnings().filter(|warning| warning.code != rollproof::import::code::NOT_LISTED);
-        let (line, warnings) = (imported.line(), warnings.collect::<Vec<_>>());
+        let (line, warnings) = (imported.line(), warnings.collect_vec());
         warnings.iter().take(MAX_PRINTED_IMPORT_WARNINGS).for_each(|warning| terminal.print_note(&warning.to_string()));
         let more = match warnings.len().saturating_sub(MAX_PRINTED_IMPORT_WARNINGS) {
             0 => String::new(),
@@ -267,7 +269,7 @@ fn input_selection_cli_args(scenario_args: &ScenarioArgs) -> Vec<String> {
     input_paths(scenario_args)
         .map(|path| path.to_string_lossy().into_owned())
         .chain(manifests::sources_as_cli_args(&scenario_args.sources))
-        .collect()
+        .collect_vec()
 }
 
 /// Reconstructs the arguments that select the input and override its settings.

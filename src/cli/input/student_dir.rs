@@ -4,6 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use crate::base::Collect;
 use rollproof::lab::{self, ANSWERS_FILE, LAB_ID_FILE, LabDefinition, SCENARIO_FILE, Submission, builtin, is_manifest};
 use rollproof::report::safe::escaped;
 use serde::{Deserialize, Serialize};
@@ -132,7 +133,7 @@ pub(crate) fn read_submission(dir: &Path, lab: &LabDefinition) -> Result<Submiss
         && (dir.join(ANSWERS_FILE).exists() || find_misnamed_file(dir, ANSWERS_FILE).is_some());
     let names = lab.starting_files.keys().map(String::as_str).chain(has_answers.then_some(ANSWERS_FILE));
     let files = all_or_errors(names.map(|name| Ok((name.to_owned(), read_student_file(dir, name)?))))?;
-    Ok(Submission { dir: dir.to_owned(), files: files.into_iter().collect() })
+    Ok(Submission { dir: dir.to_owned(), files: files.into_iter().collect_map() })
 }
 
 fn read_student_file(dir: &Path, name: &str) -> Result<String, Failure> {
@@ -162,7 +163,7 @@ pub(crate) fn extra_manifests_and_scripts(dir: &Path, lab: &LabDefinition) -> Ve
     let names = sorted_visible_paths(dir).unwrap_or_default().into_iter().map(|path| file_name(&path));
     names
         .filter(|name| (is_manifest(name) || name.ends_with(".sh")) && !lab.starting_files.contains_key(name))
-        .collect()
+        .collect_vec()
 }
 
 /// The number of hints that the student has seen.

@@ -1,5 +1,6 @@
 //! Progress reporting for a proof: the total of each stage, and an early notice that the scenario is refuted.
 
+use crate::base::Collect;
 use rollproof::prove::tally::{Tally, Witness};
 use rollproof::prove::{Ask, Journal, Violations, progress};
 use rollproof::report::safe::escaped;
@@ -91,7 +92,7 @@ fn refuted_notice(witness: &Witness) -> String {
         let kind = keys.iter().find(|(key, _)| key == "kind");
         kind.map(|(_, kind)| escaped(kind.trim_matches('"')).into_owned())
     };
-    let kinds: Vec<String> = witness.faults.iter().filter_map(kind).collect();
+    let kinds = witness.faults.iter().filter_map(kind).collect_vec();
     let with = if kinds.is_empty() {
         "with no fault injected".to_owned()
     } else {

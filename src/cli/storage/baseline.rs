@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
+use crate::base::Collect;
 use rollproof::prove::baseline::{Accepted, question};
 use rollproof::report::json;
 use rollproof::report::safe::{broken, escaped};
@@ -53,7 +54,7 @@ pub(crate) fn check_baseline_usable(
 pub(crate) fn compare_with_baseline(file: &Path, proof: &Proof) -> Result<BaselineOutcome, Failure> {
     let checked = read_baseline(file)?.check(proof).map_err(|error| unusable_baseline_error(file, &error))?;
     let regressions = checked.regressions.iter().map(|line| format!("regression: {line}"));
-    Ok(BaselineOutcome { lines: regressions.chain(checked.notes).collect(), exit: checked.verdict.into() })
+    Ok(BaselineOutcome { lines: regressions.chain(checked.notes).collect_vec(), exit: checked.verdict.into() })
 }
 
 /// Saves the result of a proof in the baseline file.
@@ -115,7 +116,7 @@ fn unusable_baseline_error(file: &Path, error: &BaselineError) -> Failure {
             let help = "  help: run `prove` with the options that the baseline was recorded with, or replace the \
                         baseline with --update-baseline";
             let lines = [head].into_iter().chain(differences.iter().map(|it| format!("  {it}"))).chain([help.into()]);
-            return Failure::Input(lines.flat_map(|line| broken(&line, ERROR_WIDTH)).collect::<Vec<_>>().join("\n"));
+            return Failure::Input(lines.flat_map(|line| broken(&line, ERROR_WIDTH)).collect_vec().join("\n"));
         }
     };
     file_error(file, &error.to_string(), help)

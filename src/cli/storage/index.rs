@@ -4,7 +4,7 @@ use std::fs;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
-use crate::base::DynSort;
+use crate::base::{Collect, DynSort};
 use rollproof::report::safe::escaped;
 
 use super::files::OutputDir;
@@ -40,7 +40,7 @@ pub(crate) fn update_results_index(output_dir: &Path) -> Result<(), Failure> {
 /// The sorted subdirectories of `parent`, without symbolic links. Empty if it cannot be read.
 fn subdirectories(parent: &Path) -> Vec<PathBuf> {
     let inside = fs::read_dir(parent).into_iter().flatten().filter_map(|entry| Some(entry.ok()?.path()));
-    let mut found: Vec<PathBuf> = inside.filter(|path| path.is_dir() && !path.is_symlink()).collect();
+    let mut found = inside.filter(|path| path.is_dir() && !path.is_symlink()).collect_vec();
     found.dyn_sort();
     found
 }

@@ -1,9 +1,9 @@
 //! A shard of a proof or comparison on disk: a directory with a journal and a metadata file.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use crate::base::{CollectBTreeSet, DynSort};
+use crate::base::{Collect, DynSort};
 use rollproof::config::printed;
 use rollproof::prove::Part;
 use rollproof::report::json;
@@ -43,7 +43,7 @@ pub(crate) struct ShardMetadata {
 
 impl ShardMetadata {
     pub(crate) fn new(shard: Part, command_args: Vec<String>, plans: &[&Scenario]) -> ShardMetadata {
-        let plans = plans.iter().map(|plan| StoredScenario::from_scenario(plan)).collect();
+        let plans = plans.iter().map(|plan| StoredScenario::from_scenario(plan)).collect_vec();
         ShardMetadata { part: shard.number, of: shard.of, words: command_args, plans, grid: None }
     }
 }
@@ -136,7 +136,7 @@ fn collect_shard_metadata(folder: &Path, depth_left: usize, found_shards: &mut V
     }
     let Some(depth_left) = depth_left.checked_sub(1) else { return };
     let Ok(entries) = std::fs::read_dir(folder) else { return };
-    let mut inside: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).filter(|path| path.is_dir()).collect();
+    let mut inside = entries.flatten().map(|entry| entry.path()).filter(|path| path.is_dir()).collect_vec();
     inside.dyn_sort();
     inside.iter().for_each(|path| collect_shard_metadata(path, depth_left, found_shards));
 }
@@ -160,7 +160,7 @@ impl<T: DeserializeOwned> MergedShards<T> {
             request_key: first.request_key.clone(),
             scenarios: plans.ok_or_else(|| damaged_file_error(&first.folder.join(METADATA_FILE)))?,
             grid: first.metadata.grid.clone(),
-            results: parts.iter().flat_map(|part| journal::read_entries(&part.folder)).collect(),
+            results: parts.iter().flat_map(|part| journal::read_entries(&part.folder)).collect_map(),
         })
     }
 }
@@ -242,10 +242,10 @@ pub(crate) fn describe_request_difference(first_json: &str, second_json: &str) -
     if first_json.contains_key("plans") != second_json.contains_key("plans") {
         return "one shard is from `prove` and the other from `compare`".to_owned();
     }
-    let keys: BTreeSet<&String> = first_json.keys().chain(second_json.keys()).collect_set();
+    let keys = first_json.keys().chain(second_json.keys()).collect_set();
     let differ = keys.into_iter().filter(|key| first_json.get(*key) != second_json.get(*key));
     format!(
         "the shards were run with different inputs: {}",
-        differ.map(|key| escaped(key).into_owned()).collect::<Vec<_>>().join(", ")
+        differ.map(|key| escaped(key).into_owned()).collect_vec().join(", ")
     )
 }

@@ -8,7 +8,7 @@ use super::super::params::Params;
 use super::super::requests::{self, CLIENT_LEAD_TIME, ClientStats};
 use super::super::row::{Aspect, Rows, least, most};
 use super::{EXPERIMENT_ACTION_TIME, Experiment, Plan, cluster, result_field};
-use crate::base::{Span, Time};
+use crate::base::{Collect, Span, Time};
 use crate::observe::trace::Trace;
 use crate::sim::Finished;
 use crate::world::ids::MasterId;
@@ -105,9 +105,9 @@ fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
         }
     }
     if let Some(failed) = result_field::<Vec<(f64, f64, serde_json::Value)>>(measurement, "api_bad")? {
-        let failed: Vec<FailedWrite> = failed.into_iter().map(|(sent, took, _)| (sent, took)).collect();
+        let failed = failed.into_iter().map(|(sent, took, _)| (sent, took)).collect_vec();
         let exits = result_field::<Vec<RestartTiming>>(measurement, "exits")?;
-        let begins = exits.as_ref().map(|exits| exits.iter().map(|restart| restart.at).collect());
+        let begins = exits.as_ref().map(|exits| exits.iter().map(|restart| restart.at).collect_vec());
         append_failed_write_metrics(
             &failed,
             &begins.unwrap_or_else(|| evenly_spaced_restart_times(restart_interval_secs(measurement))),
@@ -147,7 +147,7 @@ fn restart_interval_secs(measurement: &Line) -> f64 {
 
 /// Returns the start times of node restarts that are `interval_secs` seconds apart.
 fn evenly_spaced_restart_times(interval_secs: f64) -> Vec<f64> {
-    (0..CONTROL_PLANE_NODES).map(|restart_index| f64::from(restart_index) * interval_secs).collect()
+    (0..CONTROL_PLANE_NODES).map(|restart_index| f64::from(restart_index) * interval_secs).collect_vec()
 }
 
 fn api_server_exit_metric_name(restart_index: usize) -> String {
@@ -217,7 +217,7 @@ fn simulated_metrics(finished: &Finished, plan: &Plan) -> Rows {
 /// Returns when each control-plane node's restart began, in seconds after the first action of the experiment.
 fn restart_start_times(finished: &Finished) -> Vec<f64> {
     let steps = finished.outcome.upgrade.steps.iter().filter(|step| step.phase == "transition");
-    steps.map(|step| step.start_s - EXPERIMENT_ACTION_TIME.secs_f64()).collect()
+    steps.map(|step| step.start_s - EXPERIMENT_ACTION_TIME.secs_f64()).collect_vec()
 }
 
 /// Returns the seconds from `start_secs` until the API server of this control-plane node stopped.

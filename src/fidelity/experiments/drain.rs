@@ -4,7 +4,7 @@ use serde::Deserialize;
 
 use super::super::row::{Aspect, Rows};
 use super::EXPERIMENT_ACTION_TIME;
-use crate::base::Time;
+use crate::base::{Collect, Time};
 use crate::observe::trace::Trace;
 use crate::sim::Finished;
 use crate::world::messages::fact::Fact;
@@ -65,5 +65,5 @@ pub(super) fn simulated_drains(finished: &Finished, trace: &Trace) -> Vec<Simula
             stats: drain,
         }
     };
-    steps.map(one).collect()
+    steps.map(one).collect_vec()
 }

@@ -8,6 +8,7 @@ use super::super::line::{Line, Problem};
 use super::super::params::Params;
 use super::super::row::{Aspect, Rows, least, most};
 use super::{EXPERIMENT_ACTION_TIME, Experiment, Plan, cluster, result_field};
+use crate::base::Collect;
 use crate::sim::Finished;
 use crate::sim::outcome::ProbeFigures;
 use crate::world::messages::fact::Fact;
@@ -75,7 +76,7 @@ impl From<&ProbeFigures> for MemberWriteStats {
 
 fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
     let members = result_field::<BTreeMap<String, MemberWriteStats>>(measurement, "members")?;
-    Ok(members.map(|members| etcd_member_write_metrics(&members.into_values().collect::<Vec<_>>())).unwrap_or_default())
+    Ok(members.map(|members| etcd_member_write_metrics(&members.into_values().collect_vec())).unwrap_or_default())
 }
 
 fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
@@ -88,7 +89,7 @@ fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
     });
     let probed = finished.outcome.probes.values().flatten();
     let survivors = probed.filter(|(label, _)| Some(*label) != stopped.as_ref());
-    etcd_member_write_metrics(&survivors.map(|(_, figures)| MemberWriteStats::from(figures)).collect::<Vec<_>>())
+    etcd_member_write_metrics(&survivors.map(|(_, figures)| MemberWriteStats::from(figures)).collect_vec())
 }
 
 fn etcd_member_write_metrics(members: &[MemberWriteStats]) -> Rows {

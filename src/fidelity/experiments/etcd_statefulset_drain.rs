@@ -5,7 +5,7 @@ use super::super::params::Params;
 use super::super::row::{Aspect, Rows, least, most};
 use super::drain::{self, DrainStats};
 use super::{Experiment, Plan, cluster, result_field};
-use crate::base::Span;
+use crate::base::{Collect, Span};
 use crate::sim::Finished;
 use crate::world::messages::fact::Fact;
 
@@ -85,7 +85,7 @@ fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
     let mut rows = Rows::default();
     let Some(trace) = &finished.trace else { return rows };
     append_write_metrics(finished.outcome.requests.longest_outage_s, finished.outcome.requests.lost, &mut rows);
-    let drains: Vec<DrainStats> = drain::simulated_drains(finished, trace).iter().map(|it| it.stats).collect();
+    let drains = drain::simulated_drains(finished, trace).iter().map(|it| it.stats).collect_vec();
     // The drains overlap, so per-drain counts would include the other drain's refused evictions. Count them once for
     // the whole run.
     let refused = trace.records.iter().filter(|record| matches!(record.fact, Fact::EvictionRefused { .. })).count();

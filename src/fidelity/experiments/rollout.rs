@@ -6,7 +6,7 @@ use super::super::pods::{self, PodTimes};
 use super::super::requests::{self, ClientStats};
 use super::super::row::{Aspect, Rows, most};
 use super::{EXPERIMENT_ACTION_TIME, Experiment, Plan, cluster, result_field};
-use crate::base::Span;
+use crate::base::{Collect, Span};
 use crate::sim::Finished;
 
 /// The `rollout` experiment, which performs a rolling restart.
@@ -63,7 +63,7 @@ fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
         rows.seconds(Aspect::Course, "old pods gone", Some(seconds));
     }
     if let Some(times) = result_field::<Vec<PodTimes>>(measurement, "pods")? {
-        let times: Vec<PodTimes> = times.into_iter().map(PodTimes::clear_startup_if_preexisting).collect();
+        let times = times.into_iter().map(PodTimes::clear_startup_if_preexisting).collect_vec();
         pods::append_pod_lifecycle_metrics(&times, MAX_SURGE, &mut rows);
     }
     Ok(rows)

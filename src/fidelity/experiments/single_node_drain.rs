@@ -7,7 +7,7 @@ use super::super::requests::{self, ClientStats};
 use super::super::row::Rows;
 use super::drain::{self, DrainStats};
 use super::{EXPERIMENT_ACTION_TIME, Experiment, Plan, cluster, result_field};
-use crate::base::Span;
+use crate::base::{Collect, Span};
 use crate::sim::Finished;
 
 /// The `drainone` experiment, which drains one worker node.
@@ -73,7 +73,7 @@ fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
         drain.append_metrics("", &mut rows);
     }
     if let Some(times) = result_field::<Vec<PodTimes>>(measurement, "pods")? {
-        let times: Vec<PodTimes> = times.into_iter().map(PodTimes::clear_startup_if_preexisting).collect();
+        let times = times.into_iter().map(PodTimes::clear_startup_if_preexisting).collect_vec();
         pods::append_pod_lifecycle_metrics(&times, 0, &mut rows);
     }
     Ok(rows)

@@ -9,7 +9,7 @@ use super::super::requests::{self, ClientStats};
 use super::super::row::{Aspect, Rows};
 use super::drain::{self, DrainStats};
 use super::{EXPERIMENT_ACTION_TIME, Experiment, Plan, cluster, result_field};
-use crate::base::Span;
+use crate::base::{Collect, Span};
 use crate::sim::Finished;
 
 /// The `upgradeworkers` experiment, which drains and restarts worker nodes one at a time.
@@ -77,7 +77,7 @@ fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
         }
     }
     if let Some(times) = result_field::<Vec<PodTimes>>(measurement, "pods")? {
-        let times: Vec<PodTimes> = times.into_iter().map(PodTimes::clear_startup_if_preexisting).collect();
+        let times = times.into_iter().map(PodTimes::clear_startup_if_preexisting).collect_vec();
         pods::append_pod_lifecycle_metrics(&times, 0, &mut rows);
     }
     Ok(rows)

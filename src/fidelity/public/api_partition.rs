@@ -1,11 +1,9 @@
 //! Reproduces published incidents in which the API servers lose access to etcd for 40 s, or clients lose access to the
 //! API servers.
 
-use std::collections::BTreeSet;
-
 use super::trace_search::{first_event_secs, first_fault_secs, trace_records};
 use super::{Judged, PublicCase, Sample, Variant};
-use crate::base::CollectBTreeSet;
+use crate::base::Collect;
 use crate::sim::Finished;
 use crate::world::messages::fact::Fact;
 use crate::world::store::{Component, NodeReady};
@@ -82,7 +80,7 @@ fn unready_node_and_lease_loss_metrics(finished: &Finished) -> Vec<f64> {
         Fact::NodeReadyIs { node, ready: NodeReady::Unknown } => Some(node),
         _ => None,
     });
-    let lost: BTreeSet<_> = lost.collect_set();
+    let lost = lost.collect_set();
     let from = first_fault_secs(finished);
     let exit = first_event_secs(finished, from, |fact| {
         matches!(fact, Fact::LeaseLost { component: Component::ControllerManager, .. })

@@ -2,6 +2,7 @@
 
 use super::trace_search::{belongs_to_workload, first_event_secs, request_loss_events};
 use super::{Judged, PublicCase, Sample, Variant};
+use crate::base::Collect;
 use crate::sim::Finished;
 use crate::world::messages::fact::Fact;
 
@@ -72,7 +73,7 @@ fn failures_after_deletion_metrics(finished: &Finished) -> Vec<f64> {
     let begin = first_event_secs(finished, 0.0, |fact| matches!(fact, Fact::PodDeleting { pod } if is_web(*pod)));
     let found = request_loss_events(finished, "web")
         .map(|(since, at, count)| (since.secs_f64() - begin, at.secs_f64() - begin, count));
-    let here: Vec<(f64, f64, u64)> = found.filter(|(since, ..)| (0.0..OBSERVATION_SECS).contains(since)).collect();
+    let here = found.filter(|(since, ..)| (0.0..OBSERVATION_SECS).contains(since)).collect_vec();
     let lost: u64 = here.iter().map(|(.., count)| count).sum();
     let soonest = here.iter().map(|(since, ..)| *since).fold(f64::NAN, f64::min);
     let latest = here.iter().map(|(_, at, _)| *at).fold(f64::NAN, f64::max);

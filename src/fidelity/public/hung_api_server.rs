@@ -1,11 +1,9 @@
 //! Reproduces a published incident: kubelets stay connected to an unresponsive control-plane node, in versions without
 //! HTTP/2 pings.
 
-use std::collections::BTreeSet;
-
 use super::trace_search::{first_fault_secs, last_event_secs, trace_records};
 use super::{DEFAULT_VARIANTS, Judged, PublicCase, Sample};
-use crate::base::CollectBTreeSet;
+use crate::base::Collect;
 use crate::sim::Finished;
 use crate::world::messages::fact::Fact;
 use crate::world::store::NodeReady;
@@ -41,7 +39,7 @@ fn not_ready_worker_metrics(finished: &Finished) -> Vec<f64> {
         Fact::NodeReadyIs { node, ready: NodeReady::Unknown } if trace.names.master_of[node].is_none() => Some(node),
         _ => None,
     });
-    let lost: BTreeSet<_> = lost.collect_set();
+    let lost = lost.collect_set();
     let back = last_event_secs(finished, |fact| matches!(fact, Fact::NodeReadyIs { ready: NodeReady::True, .. }));
     vec![lost.len() as f64 / WORKER_COUNT, (back - first_fault_secs(finished)) / 60.0]
 }

@@ -20,6 +20,7 @@ mod trace_search;
 
 use std::sync::atomic::AtomicBool;
 
+use crate::base::Collect;
 use crate::scenario::{self, Refused, Scenario};
 use crate::sim::{self, Finished, InternalError, Watch};
 
@@ -114,7 +115,7 @@ impl PublicCase {
     /// # Errors
     /// Fails if the resulting scenario is invalid.
     pub fn load(&self, variant: &Variant) -> Result<Scenario, Unrunnable> {
-        let overrides: Vec<String> = variant.overrides.iter().map(|&text| text.to_owned()).collect();
+        let overrides = variant.overrides.iter().map(|&text| text.to_owned()).collect_vec();
         let (name, text) = self.scenario;
         scenario::parse(name, text, &overrides, None).map_err(|refused| Unrunnable::Refused(Box::new(refused)))
     }

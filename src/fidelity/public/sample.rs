@@ -1,5 +1,7 @@
 //! Summary statistics over the runs of one scenario variant that reproduces a published report.
 
+use crate::base::Collect;
+
 /// The numbers (figures) extracted from each simulated run of one scenario variant, in seed order.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Sample {
@@ -12,7 +14,7 @@ pub struct Sample {
 impl Sample {
     /// Returns the finite values of the metric at index `metric_index` across all runs, in ascending order.
     pub(super) fn sorted_values(&self, metric_index: usize) -> Vec<f64> {
-        let mut values: Vec<f64> = self.runs.iter().filter_map(|run| run.get(metric_index).copied()).collect();
+        let mut values = self.runs.iter().filter_map(|run| run.get(metric_index).copied()).collect_vec();
         values.retain(|value| value.is_finite());
         values.sort_by(f64::total_cmp);
         values

@@ -1,9 +1,9 @@
 //! Reports custom resources for which an operator runs pods that are not in the input.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::App;
-use crate::base::CollectBTreeMap;
+use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::output::gaps::{Gap, UnsimulatedPart};
@@ -43,7 +43,7 @@ pub(crate) fn unsimulated_operator_gaps(objects: &[Object<'_>], apps: &[App<'_>]
         .filter(is_unknown)
         .filter(|object| !owners.contains(&OwnerReferenceKey::from_object(object)))
         .filter_map(gap)
-        .collect()
+        .collect_vec()
 }
 
 /// Whether the object is a Flagger Canary. Flagger scales its target to zero, and creates its own Deployment and
@@ -91,14 +91,14 @@ impl<'a> OwnerReferenceKey<'a> {
 
 /// The objects that own an imported workload or its pods, directly or through other custom resources.
 fn workload_owners<'a>(objects: &[Object<'a>], apps: &[App<'a>]) -> BTreeSet<OwnerReferenceKey<'a>> {
-    let custom: BTreeMap<OwnerReferenceKey<'_>, YamlRef<'_>> = objects
+    let custom = objects
         .iter()
         .filter(|it| it.kind == Kind::Other)
         .map(|it| (OwnerReferenceKey::from_object(it), it.yaml))
         .collect_map();
     let imported = apps.iter().filter(|app| app.object.kind != Kind::Other);
-    let mut pending: Vec<YamlRef<'_>> =
-        imported.flat_map(|app| app.pods.first().into_iter().chain([&app.object])).map(|it| it.yaml).collect();
+    let mut pending =
+        imported.flat_map(|app| app.pods.first().into_iter().chain([&app.object])).map(|it| it.yaml).collect_vec();
     let mut owners = BTreeSet::new();
     while let Some(at) = pending.pop() {
         for reference in at.items_at("metadata.ownerReferences") {

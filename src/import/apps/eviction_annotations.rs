@@ -1,6 +1,7 @@
 //! Imports the pod annotations that restrict evictions by Karpenter, the cluster autoscaler and GKE Autopilot.
 
 use super::App;
+use crate::base::Collect;
 use crate::config::quantity::span;
 use crate::import::output::tables::toml_string;
 use crate::import::syntax::tree::YamlRef;
@@ -29,5 +30,5 @@ pub(crate) fn import_eviction_annotations(app: &mut App<'_>) {
 /// The annotation's values in the pod template and the live pods.
 fn pod_annotation_values<'a>(app: &App<'a>, key: &str) -> Vec<YamlRef<'a>> {
     let pods = app.object.yaml.get("spec.template").into_iter().chain(app.pods.iter().map(|pod| pod.yaml));
-    pods.filter_map(|pod| pod.get("metadata.annotations")?.field(key)).collect()
+    pods.filter_map(|pod| pod.get("metadata.annotations")?.field(key)).collect_vec()
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::App;
-use crate::base::DynSort;
+use crate::base::{Collect, DynSort};
 use crate::config::selector::{LabelRequirement, Operator, Selector};
 use crate::import::objects::kinds::Kind;
 
@@ -48,14 +48,13 @@ impl<'a> WorkloadLabelIndex<'a> {
         let lists_of = |rule: &LabelRequirement| {
             let Operator::In(values) = &rule.operator else { return None };
             let by_value = namespace.by_label.get(rule.key.as_str());
-            Some(values.iter().filter_map(|value| by_value?.get(value.as_str())).collect::<Vec<_>>())
+            Some(values.iter().filter_map(|value| by_value?.get(value.as_str())).collect_vec())
         };
         let size = |lists: &Vec<&Vec<usize>>| lists.iter().map(|list| list.len()).sum::<usize>();
         let Some(narrowest) = selector.requirements.iter().filter_map(lists_of).min_by_key(size) else {
             return namespace.workload_indexes.clone();
         };
-        let mut candidates: Vec<usize> =
-            narrowest.into_iter().flatten().chain(&namespace.custom_resources).copied().collect();
+        let mut candidates = narrowest.into_iter().flatten().chain(&namespace.custom_resources).copied().collect_vec();
         candidates.dyn_sort();
         candidates.dedup();
         candidates

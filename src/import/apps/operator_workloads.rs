@@ -2,6 +2,7 @@
 //! PodDisruptionBudget) but neither its pods nor their template.
 
 use super::{App, WorkloadKind};
+use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
@@ -65,7 +66,7 @@ pub(crate) fn find_operator_workloads<'a>(objects: &[Object<'a>], apps: &[App<'a
             table,
         })
     };
-    objects.iter().filter(|object| is_operator_workload(object) && !is_run(object)).filter_map(app).collect()
+    objects.iter().filter(|object| is_operator_workload(object) && !is_run(object)).filter_map(app).collect_vec()
 }
 
 /// Whether a PodDisruptionBudget's selector appears to target a custom resource's pods: it mentions the resource's

@@ -3,6 +3,7 @@
 use super::label_index::WorkloadLabelIndex;
 use super::operator_workloads::selector_targets_custom_resource;
 use super::{App, SelectedPodCount};
+use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
@@ -86,7 +87,7 @@ fn workloads_selected_by_pdb(
     candidates
         .map(|index| (index, selection(&apps[index])))
         .filter(|(_, selection)| *selection != SelectedPodCount::None)
-        .collect()
+        .collect_vec()
 }
 
 /// Reports as not simulated a PodDisruptionBudget that misses a workload only because one of the two has no
@@ -145,7 +146,7 @@ pub(crate) fn import_pdbs<'a>(
     warn: &mut dyn FnMut(YamlRef<'_>, String),
 ) -> Vec<ScenarioTable> {
     let (mut tables, labels) = (Vec::new(), WorkloadLabelIndex::new(apps));
-    let mut names = UniqueNameAllocator::with_reserved(&apps.iter().map(|app| app.name.as_str()).collect::<Vec<_>>());
+    let mut names = UniqueNameAllocator::with_reserved(&apps.iter().map(|app| app.name.as_str()).collect_vec());
     for budget in objects.iter().filter(|object| object.kind == Kind::Pdb) {
         let (chosen, spot) = (workloads_selected_by_pdb(budget, apps, &labels), budget.yaml.location());
         if chosen.is_empty() {
@@ -177,7 +178,7 @@ pub(crate) fn import_pdbs<'a>(
             }
             several => {
                 let mut table = ScenarioTable::new("[[budget]]");
-                let list: Vec<String> = several.iter().map(|(index, _)| toml_string(&apps[*index].name)).collect();
+                let list = several.iter().map(|(index, _)| toml_string(&apps[*index].name)).collect_vec();
                 table.add_from_input(
                     "name",
                     toml_string(&names.allocate_first_unused(&[budget.name, &format!("{}-budget", budget.name)])),

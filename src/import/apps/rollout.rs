@@ -1,6 +1,7 @@
 //! Imports a workload's update strategy into `[app.NAME.rollout]`.
 
 use super::{App, WorkloadKind};
+use crate::base::Collect;
 use crate::import::output::tables::{toml_int_or_percent, toml_seconds};
 use crate::import::syntax::tree::{Location, YamlRef};
 
@@ -49,7 +50,7 @@ pub(crate) fn add_rollout_keys(app: &mut App<'_>) {
     let ready = at("minReadySeconds").filter(|at| at.as_int() != Some(0));
     add("min_ready", time(ready), ready);
     if let Some((_, spot)) = parts.first() {
-        let all: Vec<&str> = parts.iter().map(|(part, _)| part.as_str()).collect();
+        let all = parts.iter().map(|(part, _)| part.as_str()).collect_vec();
         app.table.add_from_input("rollout", format!("{{ {} }}", all.join(", ")), *spot);
     }
     if let Some(parallel) = at("podManagementPolicy")

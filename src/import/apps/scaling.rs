@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use super::App;
 use super::network::services::Service;
+use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::output::tables::{Sourced, UnsupportedField, toml_string};
@@ -142,7 +143,7 @@ fn cpu_and_rps_targets(autoscaler: &Object<'_>) -> Option<(String, Option<u32>)>
         let kind = trigger.text_at("metricType").or(trigger.text_at("metadata.type"));
         return Some((share(trigger.get("metadata.value").filter(|_| kind == Some("Utilization"))?)?, None));
     }
-    let metrics: Vec<YamlRef<'_>> = autoscaler.yaml.items_at("spec.metrics").collect();
+    let metrics = autoscaler.yaml.items_at("spec.metrics").collect_vec();
     let is_cpu = |metric: &&YamlRef<'_>| metric.text_at("resource.name") == Some("cpu");
     if let Some(metric) = metrics.iter().find(is_cpu) {
         let old = metric.get("resource.targetAverageUtilization");

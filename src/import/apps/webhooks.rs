@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::App;
 use super::network::services::Service;
-use crate::base::{CollectBTreeMap, DynSort};
+use crate::base::{Collect, DynSort};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
 use crate::import::objects::{Labels, Object};
@@ -71,7 +71,7 @@ pub(crate) fn build_webhook_tables(
                 toml_string(&apps[*app].name),
                 webhook.get("clientConfig").map_or(webhook.location(), YamlRef::location),
             );
-            let list: Vec<String> = rules.iter().map(|rule| toml_string(rule)).collect();
+            let list = rules.iter().map(|rule| toml_string(rule)).collect_vec();
             table.add_from_input(
                 "rules",
                 format!("[{}]", list.join(", ")),
@@ -110,8 +110,8 @@ fn intercepted_api_operations(webhook: YamlRef<'_>, objects: &[Object<'_>]) -> V
         let has = |field: &str, wanted: &str| {
             rule.items_at(field).filter_map(YamlRef::text).any(|text| text == "*" || text == wanted)
         };
-        let operations: Vec<&str> = rule.items_at("operations").filter_map(YamlRef::text).collect();
-        let named: Vec<&str> = rule.items_at("resources").filter_map(YamlRef::text).collect();
+        let operations = rule.items_at("operations").filter_map(YamlRef::text).collect_vec();
+        let named = rule.items_at("resources").filter_map(YamlRef::text).collect_vec();
         let matches = |resource: &str| {
             let (own, part) = resource.split_once('/').unwrap_or((resource, ""));
             named.iter().any(|text| match text.split_once('/') {
@@ -166,7 +166,7 @@ fn add_webhook_exempt_workloads(
     let namespaces = namespace_labels(objects);
     let asked =
         |app: &&App<'_>| matches_namespace(webhook, app.object.namespace, &namespaces) && by_object.fits(&app.labels);
-    let free: Vec<String> = apps.iter().filter(|app| !asked(app)).map(|app| toml_string(&app.name)).collect();
+    let free = apps.iter().filter(|app| !asked(app)).map(|app| toml_string(&app.name)).collect_vec();
     let at = webhook.get("namespaceSelector").or(webhook.get("objectSelector"));
     if let Some(at) = at.filter(|_| !free.is_empty()) {
         table.add_from_input("exempt", format!("[{}]", free.join(", ")), at.location());

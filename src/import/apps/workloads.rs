@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{App, WorkloadKind};
-use crate::base::DynSort;
+use crate::base::{Collect, DynSort};
 use crate::import::cluster::is_static_pod;
 use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
@@ -141,7 +141,7 @@ fn assign_pods_to_workloads<'a>(objects: &[Object<'a>], apps: &mut [App<'a>]) ->
             None => groups.entry((pod.namespace, kind, name)).or_default().push(pod),
         }
     }
-    groups.into_iter().filter_map(|((_, kind, name), pods)| app_from_pods(kind, name, &pods)).collect()
+    groups.into_iter().filter_map(|((_, kind, name), pods)| app_from_pods(kind, name, &pods)).collect_vec()
 }
 
 /// Whether a pod has finished or is terminating.
@@ -184,7 +184,7 @@ fn app_from_pods<'a>(owner_kind: &'a str, name: &'a str, pods: &[&Object<'a>]) -
         labels: first.labels(),
         replicas,
         pdb: None,
-        pods: pods.iter().map(|pod| **pod).collect(),
+        pods: pods.iter().map(|pod| **pod).collect_vec(),
         table: ScenarioTable::default(),
     })
 }

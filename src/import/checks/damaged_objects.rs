@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::values;
-use crate::base::DynSort;
+use crate::base::{Collect, DynSort};
 use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{FlattenedObjects, Object, is_workload_kind};
@@ -56,9 +56,9 @@ pub(crate) fn check_api_version_kind_and_name(file: &FlattenedObjects<'_>, files
         let text = format!("Kubernetes has no kind `{}` in `{}`", object.kind_name, object.api_version);
         Some((object.yaml, Message::error(code::DAMAGED, place(), text).with_help(help)))
     });
-    let mut errors: Vec<(YamlRef<'_>, Message)> = fragments.chain(objects).collect();
+    let mut errors = fragments.chain(objects).collect_vec();
     errors.dyn_sort_by_key(|(at, _)| at.location());
-    errors.into_iter().map(|(_, error)| error).collect()
+    errors.into_iter().map(|(_, error)| error).collect_vec()
 }
 
 /// Describes what is wrong with a document that is not a Kubernetes object, if it looks like a truncated one.

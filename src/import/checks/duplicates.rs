@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use crate::base::CollectBTreeMap;
+use crate::base::Collect;
 use crate::config::code as config_code;
 use crate::import::message::{Message, code};
 use crate::import::objects::Object;

@@ -1,8 +1,6 @@
 //! Warns when an export of a live cluster evidently omits objects that affect an upgrade.
 
-use std::collections::BTreeSet;
-
-use crate::base::CollectBTreeSet;
+use crate::base::Collect;
 use crate::import::message::{Message, code};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
@@ -22,7 +20,7 @@ const CUSTOM_RESOURCES_HELP: &str = "read the cluster with --context NAME, which
 /// Warns about kinds that are missing from an exported file. Not needed with `--context`, which reports each kind that
 /// it could not list.
 pub(crate) fn missing_kind_warnings(objects: &[Object<'_>]) -> Vec<Message> {
-    let kinds: BTreeSet<Kind> = objects.iter().map(|object| object.kind).collect_set();
+    let kinds = objects.iter().map(|object| object.kind).collect_set();
     let of_kind = |kind: Kind| objects.iter().filter(move |object| object.kind == kind);
     let warning = |text: String, help: &str| Message::warning(code::DOUBTFUL, "", text).with_help(help);
     let mut found = Vec::new();

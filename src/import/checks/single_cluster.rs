@@ -1,5 +1,6 @@
 //! Handles input that defines several clusters. A scenario can describe only one.
 
+use crate::base::Collect;
 use crate::import::message::{Message, code};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
@@ -14,7 +15,7 @@ pub(crate) fn ensure_single_cluster(objects: &mut Vec<Object<'_>>, files: &Files
             Kind::KopsCluster | Kind::CapiCluster | Kind::Eksctl | Kind::KindClusterConfig | Kind::TerraformCluster
         )
     };
-    let all: Vec<Object<'_>> = objects.iter().filter(|object| is_definition(object)).copied().collect();
+    let all = objects.iter().filter(|object| is_definition(object)).copied().collect_vec();
     let first = *all.first().filter(|_| all.len() > 1)?;
     let help = match all[1].kind == Kind::TerraformCluster {
         true => format!("leave out the other clusters, as in --exclude 'default/{}'", all[1].name),

@@ -3,6 +3,7 @@
 
 use super::upgrade_tools::{self, EKS_AUTO_STRATEGY_NAME};
 use super::{Cluster, NodePool, Taint, UpgradeTool, to_owned_pairs};
+use crate::base::Collect;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
 use crate::import::output::naming::UniqueNameAllocator;
@@ -26,7 +27,7 @@ pub(super) fn read_eksctl_cluster(objects: &[Object<'_>]) -> Cluster {
     let mut names = UniqueNameAllocator::with_reserved(super::nodes::RESERVED_POOL_NAMES);
     let unmanaged = UpgradeTool::assumed("eksctl", "the ClusterConfig lists the group under nodeGroups");
     cluster.pools =
-        at.items_at("nodeGroups").map(|group| read_node_group(at, group, unmanaged.clone(), &mut names)).collect();
+        at.items_at("nodeGroups").map(|group| read_node_group(at, group, unmanaged.clone(), &mut names)).collect_vec();
     cluster.pools.extend(at.items_at("managedNodeGroups").map(|group| read_managed_node_group(at, group, &mut names)));
     let is_auto = cluster.pools.is_empty() && at.is_true_at("autoModeConfig.enabled");
     for (field, reason) in [

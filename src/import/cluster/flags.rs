@@ -1,6 +1,7 @@
 //! Control-plane flags that a scenario has a key for: arguments of static pods, kubeadm `extraArgs` and kOps fields.
 
 use super::Cluster;
+use crate::base::Collect;
 use crate::import::output::tables::{UnsupportedField, toml_string};
 use crate::import::syntax::tree::{Location, YamlRef};
 use crate::world::spec::CONTROLLER_LIMIT_MAX;
@@ -73,7 +74,7 @@ fn record_duration_flag(cluster: &mut Cluster, name: &str, value: &str, location
 /// Reads a container's arguments, in the forms `--name=value` and `--name value`.
 pub(super) fn read_container_args(cluster: &mut Cluster, container: YamlRef<'_>) {
     let component = container.text_at("name").unwrap_or_default();
-    let words: Vec<YamlRef<'_>> = container.items_at("command").chain(container.items_at("args")).collect();
+    let words = container.items_at("command").chain(container.items_at("args")).collect_vec();
     for (index, word) in words.iter().enumerate() {
         let Some(text) = word.text().and_then(|text| text.strip_prefix("--")) else { continue };
         let next = || words.get(index + 1).and_then(|next| next.text()).unwrap_or_default();

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::instance_types::TYPICAL_NODE_MILLICORES_AND_MIB;
 use super::static_pods::{api_server_nodes, has_api_server, is_static_pod, requested_millicores_and_mib};
 use super::{Cluster, ControlPlaneAllocatable, ControlPlaneNodes, LiveNode, NodePool, Taint, provider};
+use crate::base::Collect;
 use crate::config::taint::CONTROL_PLANE_TAINT_KEY;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
@@ -79,7 +80,7 @@ fn nodes_from_pods<'a>(objects: &[Object<'a>]) -> Vec<InferredNode<'a>> {
         host.runs_pod_without_toleration |= !is_static && !pod.yaml.items_at("spec.tolerations").any(tolerates);
         host.runs_daemon_set_pod |= pod.owner_kind_and_name().is_some_and(|(kind, _)| kind == "DaemonSet");
     }
-    hosts.into_values().collect()
+    hosts.into_values().collect_vec()
 }
 
 /// Returns the assumed node capacity for one resource, or `None` if the default `default_capacity` is enough.
@@ -112,7 +113,7 @@ fn to_live_nodes(hosts: &[InferredNode<'_>], taints: &[Taint]) -> Vec<LiveNode> 
         do_not_disrupt: false,
         location: host.location,
     };
-    hosts.iter().enumerate().map(node).collect()
+    hosts.iter().enumerate().map(node).collect_vec()
 }
 
 fn infer_worker_pool(hosts: &[InferredNode<'_>]) -> Option<NodePool> {

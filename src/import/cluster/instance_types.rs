@@ -1,5 +1,7 @@
 //! Derives a node's CPU and memory from the name of its instance type, using each cloud's naming convention.
 
+use crate::base::Collect;
+
 /// The allocatable millicores and MiB of a typical node with 4 cores and 16 GiB.
 pub(crate) const TYPICAL_NODE_MILLICORES_AND_MIB: (u32, u32) = (3_900, 14_000);
 
@@ -196,7 +198,7 @@ fn azure_dv2_capacity(size: u32) -> Option<InstanceCapacity> {
 /// Parses a Compute Engine machine type such as `e2-standard-4` or `n2-custom-4-8192`. Source: Compute Engine, "Machine
 /// families resource and comparison guide".
 fn gce_capacity(name: &str) -> Option<InstanceCapacity> {
-    let parts: Vec<&str> = name.split('-').collect();
+    let parts = name.split('-').collect_vec();
     let at = |index: usize| parts.get(index).and_then(|part| part.parse::<u32>().ok());
     match parts.as_slice() {
         ["f1", "micro"] => capacity_if_plausible(1, 0.6),

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use super::upgrade_tools::{EKS_AUTO_STRATEGY_NAME, KARPENTER_STRATEGY_NAME, toml_duration};
 use super::{Cluster, NodePool, Taint, UpgradeTool, karpenter_budgets, to_owned_pairs};
-use crate::base::CollectBTreeMap;
+use crate::base::Collect;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
 use crate::import::output::naming::UniqueNameAllocator;
@@ -22,7 +22,7 @@ pub(super) fn add_karpenter_node_pools(cluster: &mut Cluster, objects: &[Object<
     }
     let taken = cluster.pools.iter().map(|pool| pool.name.as_str());
     let mut names = UniqueNameAllocator::with_reserved(
-        &taken.chain(super::nodes::RESERVED_POOL_NAMES.iter().copied()).collect::<Vec<_>>(),
+        &taken.chain(super::nodes::RESERVED_POOL_NAMES.iter().copied()).collect_vec(),
     );
     for object in objects.iter().filter(|object| object.kind == Kind::KarpenterNodePool) {
         let at = object.yaml;
@@ -45,7 +45,7 @@ pub(super) fn add_karpenter_node_pools(cluster: &mut Cluster, objects: &[Object<
 /// counts. One NodePool can yield several pools, because live nodes are also grouped by the labels that pods select.
 pub(crate) fn apply_node_pool_settings(pools: &mut [NodePool], objects: &[Object<'_>]) {
     let definitions = objects.iter().filter(|object| object.kind == Kind::KarpenterNodePool);
-    let definitions: BTreeMap<&str, YamlRef<'_>> = definitions.map(|object| (object.name, object.yaml)).collect_map();
+    let definitions = definitions.map(|object| (object.name, object.yaml)).collect_map();
     let mut by_name: BTreeMap<String, Vec<&mut NodePool>> = BTreeMap::new();
     for pool in pools
         .iter_mut()

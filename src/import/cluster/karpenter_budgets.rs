@@ -3,7 +3,7 @@
 //! Karpenter applies the smallest of the active budgets that list no reasons or list `Drifted`. Source: karpenter
 //! `pkg/apis/v1/nodepool.go`, `GetAllowedDisruptionsByReason`.
 
-use crate::base::{IntOrPercent, Span};
+use crate::base::{Collect, IntOrPercent, Span};
 use crate::config::quantity::{span, whole_percentage};
 use crate::import::output::tables::{Origin, TomlLine, UnsupportedField, toml_string};
 use crate::import::syntax::tree::{Location, YamlRef};
@@ -109,7 +109,7 @@ fn parse_daily_schedule(budget: YamlRef<'_>, nodes: IntOrPercent) -> Option<Sche
         "@daily" | "@midnight" => "0 0 * * *",
         cron => cron,
     };
-    let [minute, hour, "*", "*", weekdays] = cron.split_whitespace().collect::<Vec<_>>()[..] else { return None };
+    let [minute, hour, "*", "*", weekdays] = cron.split_whitespace().collect_vec()[..] else { return None };
     let below = |text: &str, limit: u64| text.parse::<u64>().ok().filter(|number| *number < limit);
     let starts = Span::mins(below(hour, 24)? * 60 + below(minute, 60)?);
     let origin = match weekdays {

@@ -1,10 +1,10 @@
 //! Reads the configuration of a kind (Kubernetes in Docker) cluster. Source: kind `pkg/apis/config/v1alpha4/types.go`.
 
 use super::{Cluster, ControlPlaneAllocatable, ControlPlaneNodes, NodePool, UpgradeTool};
+use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::output::tables::Sourced;
-use crate::import::syntax::tree::YamlRef;
 use crate::import::syntax::versions::version_from_image_tag;
 
 /// The allocatable millicores of a kind node on a small host. An estimate.
@@ -15,7 +15,7 @@ const KIND_NODE_MEMORY_MIB: u32 = 2000;
 pub(super) fn read_kind_cluster(objects: &[Object<'_>]) -> Cluster {
     let mut cluster = Cluster::default();
     let Some(object) = objects.iter().find(|object| object.kind == Kind::KindClusterConfig) else { return cluster };
-    let nodes: Vec<YamlRef<'_>> = object.yaml.items_at("nodes").collect();
+    let nodes = object.yaml.items_at("nodes").collect_vec();
     let of =
         |role: &str| nodes.iter().filter(|node| node.text_at("role").unwrap_or("control-plane") == role).count() as u32;
     let (masters, workers) = (of("control-plane").max(1), of("worker"));

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::upgrade_tools::KARPENTER_STRATEGY_NAME;
 use super::{Cluster, ControlPlaneNodes, NodePool, Taint, UpgradeTool, flags, to_owned_pairs};
-use crate::base::CollectBTreeSet;
+use crate::base::Collect;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
 use crate::import::output::naming::UniqueNameAllocator;
@@ -19,7 +19,7 @@ const INSTANCE_GROUP_LABEL: &str = "kops.k8s.io/instancegroup";
 
 pub(super) fn read_kops_cluster(objects: &[Object<'_>]) -> Cluster {
     let mut cluster = Cluster::default();
-    let groups: Vec<&Object<'_>> = objects.iter().filter(|object| object.kind == Kind::KopsInstanceGroup).collect();
+    let groups = objects.iter().filter(|object| object.kind == Kind::KopsInstanceGroup).collect_vec();
     let definition = objects.iter().find(|object| object.kind == Kind::KopsCluster);
     if let Some(object) = definition {
         read_cluster_spec(&mut cluster, object);
@@ -31,7 +31,7 @@ pub(super) fn read_kops_cluster(objects: &[Object<'_>]) -> Cluster {
         if objects.iter().any(is_kops_node) {
             let tool = UpgradeTool::assumed("kops", "the nodes have kOps instance group labels");
             cluster.strategy = Some(UpgradeTool {
-                setting_lines: zero_surge_line_if_not_aws(None, objects).into_iter().collect(),
+                setting_lines: zero_surge_line_if_not_aws(None, objects).into_iter().collect_vec(),
                 ..tool
             });
         }
@@ -110,14 +110,14 @@ fn read_cluster_spec(cluster: &mut Cluster, object: &Object<'_>) {
 
 /// Returns an InstanceGroup's zones, or else its subnets, because on AWS each subnet is in one zone.
 fn instance_group_zones(yaml: YamlRef<'_>) -> BTreeSet<&str> {
-    let named: BTreeSet<&str> = yaml.items_at("spec.zones").filter_map(YamlRef::text).collect_set();
-    if named.is_empty() { yaml.items_at("spec.subnets").filter_map(YamlRef::text).collect() } else { named }
+    let named = yaml.items_at("spec.zones").filter_map(YamlRef::text).collect_set();
+    if named.is_empty() { yaml.items_at("spec.subnets").filter_map(YamlRef::text).collect_set() } else { named }
 }
 
 fn control_plane_nodes(groups: &[&Object<'_>]) -> Option<ControlPlaneNodes> {
     let first = groups.first()?;
     let count: u64 = groups.iter().map(|group| group.yaml.u64_at("spec.minSize").unwrap_or(1)).sum();
-    let zones: BTreeSet<&str> = groups.iter().flat_map(|group| instance_group_zones(group.yaml)).collect_set();
+    let zones = groups.iter().flat_map(|group| instance_group_zones(group.yaml)).collect_set();
     Some(ControlPlaneNodes {
         count: Sourced::from_input(count.clamp(1, 9) as u32, first.yaml.location()),
         zone_count: (!zones.is_empty()).then(|| Sourced::from_input(zones.len().min(9) as u32, first.yaml.location())),

@@ -31,7 +31,7 @@ use super::output::gaps::Gap;
 use super::output::naming::UniqueNameAllocator;
 use super::output::tables::{ScenarioTable, Sourced, TomlLine, UnsupportedField};
 use super::syntax::tree::{Location, YamlRef};
-use crate::base::Version;
+use crate::base::{Collect, Version};
 pub(super) use crate::config::taint::Taint;
 use instance_types::allocatable_of_instance_type;
 
@@ -202,7 +202,7 @@ impl Taint {
             }
             None => Taint { key: text(yaml, "key"), value: text(yaml, "value"), effect: text(yaml, "effect") },
         };
-        yaml.items_at(path).map(taint).collect()
+        yaml.items_at(path).map(taint).collect_vec()
     }
 }
 
@@ -279,5 +279,5 @@ impl Cluster {
 
 /// Converts borrowed label pairs to owned strings.
 fn to_owned_pairs(all: impl Iterator<Item = (impl AsRef<str>, impl AsRef<str>)>) -> Vec<(String, String)> {
-    all.map(|(key, value)| (key.as_ref().to_owned(), value.as_ref().to_owned())).collect()
+    all.map(|(key, value)| (key.as_ref().to_owned(), value.as_ref().to_owned())).collect_vec()
 }

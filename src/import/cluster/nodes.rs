@@ -6,7 +6,7 @@ use super::static_pods::{api_server_nodes, requested_millicores_and_mib};
 use super::{
     Cluster, ControlPlaneAllocatable, ControlPlaneNodes, NodePool, Taint, is_static_pod, provider, to_owned_pairs,
 };
-use crate::base::{CollectBTreeSet, Version};
+use crate::base::{Collect, Version};
 use crate::config::selector::{HOSTNAME_LABEL, NODE_NAME_FIELD};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::node_selector_terms;
@@ -97,7 +97,7 @@ impl<'a> NodeObject<'a> {
             has_node_object: true,
             zone: self.zone().map(str::to_owned),
             labels: to_owned_pairs(self.labels.iter().copied()),
-            taints: self.taints.iter().filter(|taint| taint.key != CORDON_TAINT).cloned().collect(),
+            taints: self.taints.iter().filter(|taint| taint.key != CORDON_TAINT).cloned().collect_vec(),
             cpu,
             memory,
             max_pods: self.max_pods(),
@@ -114,7 +114,7 @@ pub(super) fn read_cluster_from_nodes(objects: &[Object<'_>]) -> Cluster {
     let fargate = ("eks.amazonaws.com/compute-type", "fargate");
     let is_machine = |object: &&Object<'_>| object.kind == Kind::Node && !object.labels().contains(&fargate);
     let mut static_pods = static_pod_requests(objects);
-    let nodes: Vec<NodeObject<'_>> = objects
+    let nodes = objects
         .iter()
         .filter(is_machine)
         .map(|object| NodeObject {
@@ -123,7 +123,7 @@ pub(super) fn read_cluster_from_nodes(objects: &[Object<'_>]) -> Cluster {
             static_pod_requests: static_pods.remove(object.name).unwrap_or_default(),
             object: *object,
         })
-        .collect();
+        .collect_vec();
     let api_servers = api_server_nodes(objects);
     let is_master = |node: &NodeObject<'_>| node.is_control_plane() || api_servers.contains(node.object.name);
     let (masters, workers): (Vec<NodeObject<'_>>, Vec<NodeObject<'_>>) = nodes.into_iter().partition(is_master);
@@ -132,7 +132,7 @@ pub(super) fn read_cluster_from_nodes(objects: &[Object<'_>]) -> Cluster {
         pools: group_into_pools(&workers, &node_labels_selected_by_pods(objects)),
         ..Cluster::default()
     };
-    cluster.control_plane_nodes = masters.iter().map(NodeObject::to_live_node).collect();
+    cluster.control_plane_nodes = masters.iter().map(NodeObject::to_live_node).collect_vec();
     let all = || masters.iter().chain(&workers);
     cluster.version = all().filter_map(kubelet_version).max_by_key(|known| known.value);
     cluster.strategy = masters.iter().find_map(|node| provider::detect_upgrade_tool(&node.object));
@@ -211,7 +211,7 @@ fn min_cpu_and_memory(
 }
 
 fn zone_count(nodes: &[NodeObject<'_>]) -> Sourced<u32> {
-    let all: BTreeSet<&str> = nodes.iter().filter_map(NodeObject::zone).collect_set();
+    let all = nodes.iter().filter_map(NodeObject::zone).collect_set();
     match nodes.iter().find(|node| node.zone().is_some()) {
         Some(node) => Sourced::from_input(all.len() as u32, node.location()),
         None => Sourced::assumed(1, "the control-plane nodes have no zone label"),
@@ -236,10 +236,10 @@ fn group_into_pools(nodes: &[NodeObject<'_>], selected_label_keys: &BTreeSet<Str
         let mut key = PoolGroupingKey { name: provider::pool_name(&node.object), ..PoolGroupingKey::default() };
         if key.name.is_none() {
             key.instance_type = node.instance_type();
-            key.taints = node.taints.iter().filter(|taint| !is_transient_taint(taint)).cloned().collect();
+            key.taints = node.taints.iter().filter(|taint| !is_transient_taint(taint)).cloned().collect_vec();
         }
         if key.name.is_none() || is_karpenter_node(node) {
-            key.selected_label_values = selected_label_keys.iter().map(|label| node.label(label)).collect();
+            key.selected_label_values = selected_label_keys.iter().map(|label| node.label(label)).collect_vec();
         }
         groups.entry(key).or_default().push(node);
     }
@@ -247,7 +247,7 @@ fn group_into_pools(nodes: &[NodeObject<'_>], selected_label_keys: &BTreeSet<Str
     groups
         .into_iter()
         .map(|(key, nodes)| pool_from_nodes(&names.allocate_first_unused(&[key.name.unwrap_or("workers")]), &nodes))
-        .collect()
+        .collect_vec()
 }
 
 fn is_karpenter_node(node: &NodeObject<'_>) -> bool {
@@ -268,12 +268,12 @@ fn pool_from_nodes(name: &str, nodes: &[&NodeObject<'_>]) -> NodePool {
     pool.node_group_name = provider::pool_name(&first.object).map(str::to_owned);
     pool.upgrade_tool = nodes.iter().find_map(|node| provider::detect_upgrade_tool(&node.object));
     pool.count = Some(Sourced::from_input(nodes.len() as u32, first.location()));
-    let all: BTreeSet<&str> = nodes.iter().filter_map(|node| node.zone()).collect_set();
+    let all = nodes.iter().filter_map(|node| node.zone()).collect_set();
     pool.zone_count = Some(match all.len() {
         0 => Sourced::assumed(1, "the nodes in this pool have no zone label"),
         count => Sourced::from_input(count as u32, first.location()),
     });
-    pool.nodes = nodes.iter().map(|node| node.to_live_node()).collect();
+    pool.nodes = nodes.iter().map(|node| node.to_live_node()).collect_vec();
     // A replacement node is as small as the pool's smallest, except that Karpenter sizes nodes to fit the pods.
     let at = first.object.yaml.get("status.allocatable").map_or(first.location(), YamlRef::location);
     let size = |of: fn(&LiveNode) -> Option<u32>| {
@@ -285,7 +285,7 @@ fn pool_from_nodes(name: &str, nodes: &[&NodeObject<'_>]) -> NodePool {
     let shared = first.labels.iter().filter(|(key, value)| nodes.iter().all(|node| node.label(key) == Some(value)));
     pool.labels = Some(to_owned_pairs(shared.copied()));
     let lasting = |taint: &&Taint| !is_transient_taint(taint) && nodes.iter().all(|node| node.taints.contains(taint));
-    pool.taints = first.taints.iter().filter(lasting).cloned().collect();
+    pool.taints = first.taints.iter().filter(lasting).cloned().collect_vec();
     const EXCLUDE_FROM_LB_LABEL: &str = "node.kubernetes.io/exclude-from-external-load-balancers";
     pool.lb_exclusion_location =
         nodes.iter().all(|node| node.label(EXCLUDE_FROM_LB_LABEL).is_some()).then(|| first.location());

@@ -1,6 +1,7 @@
 //! Writes each node pool's upgrade tool and rolling update settings, where they differ from `[strategy]`.
 
 use super::{NodePool, strategies_share_tool_or_provider};
+use crate::base::Collect;
 use crate::import::output::tables::{ScenarioTable, TomlLine, UnsupportedField, toml_string};
 use crate::strategy::per_pool::{PerPoolUpgradeTool, can_combine_strategies};
 
@@ -90,7 +91,7 @@ fn settings_supported_by_strategy(pool: &mut NodePool, strategy_name: &str) -> V
     let (known, unknown): (Vec<TomlLine>, Vec<TomlLine>) =
         tool.setting_lines.iter().cloned().partition(|row| keys.contains(&row.key.as_str()));
     if let Some(spot) = pool.defined_at.filter(|_| tool.name.value == strategy_name && !unknown.is_empty()) {
-        let keys: Vec<&str> = unknown.iter().map(|row| row.key.as_str()).collect();
+        let keys = unknown.iter().map(|row| row.key.as_str()).collect_vec();
         let reason = format!("strategy `{strategy_name}` has no setting for {}", keys.join(", "));
         pool.unsupported_fields.push(UnsupportedField {
             field: "rolling update settings".to_owned(),

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Cluster, flags};
-use crate::base::{CollectBTreeSet, DynSort};
+use crate::base::{Collect, DynSort};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::output::tables::{Sourced, toml_string};

@@ -3,6 +3,7 @@
 //! Source: AKS documentation, "IP address planning" (concepts-network-ip-address-planning).
 
 use super::Cluster;
+use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::{ScenarioTable, toml_string};
@@ -26,8 +27,8 @@ pub(super) struct AddressRange {
 impl AddressRange {
     /// Reads one CIDR block or a list of them. Returns `None` if there is no IPv4 block.
     pub(super) fn from_cidr_blocks(name: &str, cidr_field: YamlRef<'_>) -> Option<AddressRange> {
-        let blocks: Vec<&str> =
-            cidr_field.text().into_iter().chain(cidr_field.list_items().filter_map(YamlRef::text)).collect();
+        let blocks =
+            cidr_field.text().into_iter().chain(cidr_field.list_items().filter_map(YamlRef::text)).collect_vec();
         let size = |block: &&str| {
             let (address, prefix) = block.split_once('/')?;
             let host_bits = u32::BITS.checked_sub(prefix.parse().ok()?)?;
@@ -85,7 +86,7 @@ pub(crate) fn build_subnet_toml_tables(cluster: &Cluster) -> Vec<ScenarioTable> 
             };
             Some(format!("{} = {addresses}", pool.name))
         };
-        let per_node: Vec<String> = cluster.pools.iter().filter_map(entry).collect();
+        let per_node = cluster.pools.iter().filter_map(entry).collect_vec();
         if per_node.is_empty() || uses[..index].iter().any(|it| is_in_range(&it)) {
             continue;
         }
@@ -122,6 +123,6 @@ pub(super) fn read_capz_managed_subnet(objects: &[Object<'_>]) -> Cluster {
         }
     };
     let is_in_subnet = |pool: &&Object<'_>| pool.yaml.text_at("spec.subnetName").is_none_or(|own| Some(own) == name);
-    let subnet_uses = of_kind("AzureManagedMachinePool").filter(is_in_subnet).map(subnet_use).collect();
+    let subnet_uses = of_kind("AzureManagedMachinePool").filter(is_in_subnet).map(subnet_use).collect_vec();
     Cluster { subnet_uses, ..Cluster::default() }
 }

@@ -1,9 +1,7 @@
 //! Converts the facts file's `[accept]` table into the scenario's `accept` list.
 
-use std::collections::BTreeSet;
-
 use super::{FactsFile, did_you_mean_hint};
-use crate::base::CollectBTreeSet;
+use crate::base::Collect;
 use crate::config::escaped;
 use crate::import::message::Message;
 use crate::import::output::gaps::ReportedGap;
@@ -26,7 +24,7 @@ impl FactsFile {
         let Some(first) = self.accepted_issues.first() else { return Vec::new() };
         let findings =
             workloads.iter().flat_map(|name| ACCEPTABLE_FINDING_ID_PREFIXES.map(|kind| format!("{kind}:{name}")));
-        let known: BTreeSet<String> = gaps.iter().map(|gap| gap.id.clone()).chain(findings).collect_set();
+        let known = gaps.iter().map(|gap| gap.id.clone()).chain(findings).collect_set();
         let (mut lines, mut warnings) = (String::new(), Vec::new());
         for entry in &self.accepted_issues {
             if known.contains(&entry.id) {

@@ -1,6 +1,7 @@
 //! Applies the facts file's entries about a workload's clients: request rates and connection handling.
 
 use super::workloads::{FactsByWorkload, ResolvedWorkloadFacts, kind_and_namespaced_name};
+use crate::base::Collect;
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Sources, ValueKind, parse};
 use crate::import::apps::App;
@@ -150,9 +151,8 @@ fn client_groups_with_overrides(
     entry: &ResolvedWorkloadFacts<'_>,
     apps: &[App<'_>],
 ) -> Vec<ClientGroup> {
-    let mut groups: Vec<ClientGroup> = app.table.lines.iter().filter_map(ClientGroup::from_toml_line).collect();
-    let mut names =
-        UniqueNameAllocator::with_reserved(&groups.iter().map(|group| group.name.as_str()).collect::<Vec<_>>());
+    let mut groups = app.table.lines.iter().filter_map(ClientGroup::from_toml_line).collect_vec();
+    let mut names = UniqueNameAllocator::with_reserved(&groups.iter().map(|group| group.name.as_str()).collect_vec());
     let stated = Origin::Taken(entry.overrides.name.location);
     let (rate, behaviour): (Vec<&TomlLine>, Vec<&TomlLine>) =
         entry.overrides.client_settings.iter().partition(|row| row.key == "rps");
@@ -164,7 +164,10 @@ fn client_groups_with_overrides(
                 stated.clone(),
             ));
         }
-        split_rate_evenly(rate, groups.iter_mut().filter(|group| group.calling_workload_name().is_none()).collect());
+        split_rate_evenly(
+            rate,
+            groups.iter_mut().filter(|group| group.calling_workload_name().is_none()).collect_vec(),
+        );
     }
     let callers = || entry.callers.iter().map(|(index, rows)| (&apps[*index], *rows));
     for (caller, _) in callers().filter(|(caller, _)| live::has_ready_pod(caller)) {

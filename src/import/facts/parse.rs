@@ -1,7 +1,7 @@
 //! Parses a facts file, and reports all its errors at once.
 
 use super::{AcceptedIssueEntry, CallerOverrides, FactsFile, WorkloadOverrides, WorkloadRef};
-use crate::base::Span;
+use crate::base::{Collect, Span};
 use crate::config::printed::printed_value;
 use crate::config::quantity::LONGEST;
 use crate::config::{Diagnostics, Item, Key, Place, Problem, Reader, SourceId, Sources, code, parse};
@@ -72,7 +72,7 @@ impl ValueType {
     /// Reports a value that does not have this type.
     fn report_type_mismatch(self, item: &Item<'_>) {
         let choice = |item: &Item<'_>, names: &mut dyn Iterator<Item = &'static str>| {
-            item.choice(&names.map(|name| (name, ())).collect::<Vec<_>>());
+            item.choice(&names.map(|name| (name, ())).collect_vec());
         };
         match self {
             ValueType::Choice(names) => choice(item, &mut names.iter().copied()),
@@ -99,7 +99,7 @@ pub(crate) fn parse_facts_file(
     file_index: u32,
 ) -> Result<FactsFile, Unusable> {
     let facts = id.map(|id| {
-        let line_ends = sources.text(id).match_indices('\n').map(|(at, _)| at).collect();
+        let line_ends = sources.text(id).match_indices('\n').map(|(at, _)| at).collect_vec();
         let root = parse(sources, id, problems);
         let facts = FactsParser { file_index, line_ends, problems }.parse_root(Reader::new(&root, problems));
         FactsFile { file: sources.get(id).map(|source| source.name.clone()).unwrap_or_default(), ..facts }
@@ -131,9 +131,9 @@ impl FactsParser<'_> {
         reader.finish();
         FactsFile {
             file: String::new(),
-            workloads: workloads.iter().filter_map(|(key, item)| self.parse_workload(key, item)).collect(),
+            workloads: workloads.iter().filter_map(|(key, item)| self.parse_workload(key, item)).collect_vec(),
             objective: objective.unwrap_or_default(),
-            accepted_issues: accept.iter().filter_map(|(key, item)| self.parse_accept_entry(key, item)).collect(),
+            accepted_issues: accept.iter().filter_map(|(key, item)| self.parse_accept_entry(key, item)).collect_vec(),
         }
     }
 
@@ -145,7 +145,7 @@ impl FactsParser<'_> {
             let origin = Origin::Taken(self.location(item.place()));
             Some(TomlLine { key: (*key).to_owned(), value: printed_value(item.value()?), origin })
         };
-        keys.iter().filter_map(row).collect()
+        keys.iter().filter_map(row).collect_vec()
     }
 
     fn parse_workload_ref(&self, key: &Key) -> Option<WorkloadRef> {
@@ -174,7 +174,7 @@ impl FactsParser<'_> {
             reader.finish();
             Some(CallerOverrides { name, lines: rows })
         };
-        let callers = reader.optional("callers").entries().iter().filter_map(caller).collect();
+        let callers = reader.optional("callers").entries().iter().filter_map(caller).collect_vec();
         reader.finish();
         Some(WorkloadOverrides { name, process_settings: process, client_settings: clients, callers })
     }
@@ -187,7 +187,7 @@ impl FactsParser<'_> {
             value: value.to_owned(),
             origin: Origin::Taken(self.location(reader.place_of(key))),
         };
-        let rows = values.changed().map(row).collect();
+        let rows = values.changed().map(row).collect_vec();
         reader.finish();
         rows
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{FactsFile, WorkloadOverrides, WorkloadRef, did_you_mean_hint};
+use crate::base::Collect;
 use crate::import::apps::App;
 use crate::import::message::{Message, code};
 use crate::import::output::tables::{Origin, TomlLine};
@@ -54,8 +55,8 @@ impl WorkloadNameResolver<'_> {
                 self.facts.unused_entry_warning(name.location, text, help)
             }
             several => {
-                let names: Vec<String> =
-                    several.iter().map(|it| format!("\"{}\"", kind_and_namespaced_name(&apps[*it]))).collect();
+                let names =
+                    several.iter().map(|it| format!("\"{}\"", kind_and_namespaced_name(&apps[*it]))).collect_vec();
                 error(format!("\"{}\" names several workloads", name.text), format!("write {}", names.join(" or ")))
             }
         };

@@ -12,7 +12,7 @@ mod rule;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::apps::network::services::Service;
 use super::apps::workloads::is_finished_or_terminating;
@@ -23,7 +23,7 @@ use super::objects::{Object, is_workload_kind};
 use super::output::gaps::{Gap, UnsimulatedPart};
 use super::output::tables::ScenarioTable;
 use super::syntax::tree::{Location, YamlRef, YamlValue};
-use crate::base::CollectBTreeMap;
+use crate::base::Collect;
 use rule::{FieldHandling, InputField, Schema, rules_for_key};
 
 const UNKNOWN_FIELD_MESSAGE: &str = "rollproof does not know this field";
@@ -58,8 +58,7 @@ pub(super) fn report_unsupported_fields<'a>(
             record_unsupported_fields(found, pod, cluster);
         }
     }
-    let backends: BTreeMap<_, _> =
-        services.iter().map(|it| ((it.object.namespace, it.object.name), &it.apps)).collect_map();
+    let backends = services.iter().map(|it| ((it.object.namespace, it.object.name), &it.apps)).collect_map();
     let drained = nodes_with_pods_to_evict(objects);
     // An Argo Rollout with `workloadRef` has no pod template, so it is not among `apps`.
     let is_left = |it: &&Object<'_>| it.yaml.get("spec.workloadRef").is_some() && it.kind == Kind::Deployment;
@@ -84,7 +83,7 @@ pub(super) fn report_unsupported_fields<'a>(
 fn nodes_with_pods_to_evict<'a>(objects: &[Object<'a>]) -> Option<BTreeSet<&'a str>> {
     let mut pods = objects.iter().filter(|object| object.kind == Kind::Pod).peekable();
     pods.peek()?;
-    Some(pods.filter(|pod| is_removed_by_drain(pod)).filter_map(|pod| pod.yaml.text_at("spec.nodeName")).collect())
+    Some(pods.filter(|pod| is_removed_by_drain(pod)).filter_map(|pod| pod.yaml.text_at("spec.nodeName")).collect_set())
 }
 
 /// Whether the pod is on a node whose drain would remove it.

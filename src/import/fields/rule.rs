@@ -1,5 +1,6 @@
 //! The rule types and constructors that the field classification tables use.
 
+use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::syntax::tree::YamlRef;
 
@@ -84,7 +85,7 @@ impl FieldRule {
 
 /// Every rule that names `key`, or else the first whose pattern matches it. Empty if the key is unclassified.
 pub(super) fn rules_for_key(schema: Schema, key: &str) -> Vec<&'static FieldRule> {
-    let mut rules: Vec<&FieldRule> = schema.iter().filter(|rule| rule.field_names().any(|name| name == key)).collect();
+    let mut rules = schema.iter().filter(|rule| rule.field_names().any(|name| name == key)).collect_vec();
     if rules.is_empty() {
         rules.extend(schema.iter().find(|rule| rule.matches_wildcard_name(key)));
     }

@@ -8,7 +8,7 @@ use std::borrow::Cow;
 
 use super::syntax::pattern::Pattern;
 use super::syntax::tree::{Document, YamlRef, YamlValue};
-use crate::base::DynSort;
+use crate::base::{Collect, DynSort};
 use kinds::Kind;
 use selector::Selector;
 
@@ -95,7 +95,7 @@ pub(super) type Labels<'a> = Vec<(&'a str, &'a str)>;
 /// Reads the labels at a dotted path.
 pub(super) fn labels_at<'a>(yaml: YamlRef<'a>, path: &str) -> Labels<'a> {
     let all = yaml.get(path).into_iter().flat_map(YamlRef::map_entries);
-    all.map(|(key, value)| (key, value.text().unwrap_or_default())).collect()
+    all.map(|(key, value)| (key, value.text().unwrap_or_default())).collect_vec()
 }
 
 /// Filters that select the objects to import.

@@ -1,5 +1,6 @@
 //! Reads label selectors from Kubernetes objects.
 
+use crate::base::Collect;
 pub use crate::config::selector::Selector;
 use crate::config::selector::{LabelRequirement, Operator};
 use crate::import::syntax::tree::YamlRef;
@@ -18,14 +19,13 @@ impl Selector {
             key: key.to_owned(),
             operator: Operator::In(vec![value.text().unwrap_or_default().to_owned()]),
         };
-        Selector { requirements: yaml.into_iter().flat_map(YamlRef::map_entries).map(rule).collect() }
+        Selector { requirements: yaml.into_iter().flat_map(YamlRef::map_entries).map(rule).collect_vec() }
     }
 
     /// Adds requirements of the form `{key, operator, values}`.
     pub(crate) fn add_match_expressions<'a>(&mut self, expressions: impl Iterator<Item = YamlRef<'a>>) {
         for at in expressions {
-            let values: Vec<String> =
-                at.items_at("values").filter_map(|value| Some(value.text()?.to_owned())).collect();
+            let values = at.items_at("values").filter_map(|value| Some(value.text()?.to_owned())).collect_vec();
             let number = || values.first().and_then(|value| value.parse().ok()).unwrap_or_default();
             let test = match at.text_at("operator") {
                 Some("NotIn") => Operator::NotIn(values),
@@ -53,7 +53,7 @@ pub(crate) fn node_selector_terms(pod: YamlRef<'_>) -> Vec<Selector> {
         selector.add_match_expressions(term.items_at("matchExpressions").chain(term.items_at("matchFields")));
         selector
     };
-    let mut terms: Vec<Selector> = pod.items_at(NODE_AFFINITY_TERMS_PATH).map(term).collect();
+    let mut terms = pod.items_at(NODE_AFFINITY_TERMS_PATH).map(term).collect_vec();
     if terms.is_empty() && !labels.is_empty() {
         terms.push(labels);
     }

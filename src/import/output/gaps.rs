@@ -9,6 +9,7 @@ use serde::Serialize;
 
 use super::tables::{ScenarioTable, UnsupportedField, toml_string};
 use super::toml_output::format_location;
+use crate::base::Collect;
 use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, Wanted};
@@ -133,7 +134,7 @@ pub(crate) fn collect_gaps(
         0 => gap,
         _ => Gap { message: format!("{} (and {more} more like it)", gap.message), ..gap },
     };
-    by_id.into_values().map(merged).collect()
+    by_id.into_values().map(merged).collect_vec()
 }
 
 /// Renders the unsimulated input as `[[gap]]` tables in TOML.

@@ -1,5 +1,6 @@
 //! Converts object names into unique scenario names, which consist of lower-case letters, digits and dashes.
 
+use crate::base::Collect;
 use std::collections::BTreeSet;
 
 /// The maximum length of a name, which is that of a DNS label. Source: RFC 1123.
@@ -14,12 +15,12 @@ pub(crate) struct UniqueNameAllocator {
 impl UniqueNameAllocator {
     /// Creates an allocator that never returns one of the `taken` names.
     pub(crate) fn with_reserved(taken: &[&str]) -> UniqueNameAllocator {
-        UniqueNameAllocator { used_names: taken.iter().map(|name| (*name).to_owned()).collect() }
+        UniqueNameAllocator { used_names: taken.iter().map(|name| (*name).to_owned()).collect_set() }
     }
 
     /// Allocates the first unused name in `candidates`. If all are in use, appends a number to the last one.
     pub(crate) fn allocate_first_unused(&mut self, candidates: &[&str]) -> String {
-        let labels: Vec<String> = candidates.iter().map(|name| to_dns_label(name)).collect();
+        let labels = candidates.iter().map(|name| to_dns_label(name)).collect_vec();
         let free = labels.iter().find(|name| !self.used_names.contains(*name)).cloned();
         let name = free.unwrap_or_else(|| {
             let last = labels.last().map_or("x", String::as_str);

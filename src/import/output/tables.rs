@@ -4,6 +4,7 @@
 use std::fmt::Display;
 
 use super::gaps::Gap;
+use crate::base::Collect;
 use crate::config::printed::printed_value;
 use crate::config::{Place, Value as TomlValue, ValueKind};
 use crate::import::syntax::tree::{Location, YamlRef};
@@ -130,7 +131,7 @@ const INLINE_ARRAY_MAX_BYTES: usize = 80;
 
 /// Formats TOML values as an array: on one line if it is short, otherwise one value per line.
 pub(crate) fn toml_array(values: impl Iterator<Item = String>) -> String {
-    let values: Vec<String> = values.collect();
+    let values = values.collect_vec();
     match values.join(", ") {
         inline if inline.len() <= INLINE_ARRAY_MAX_BYTES => format!("[{inline}]"),
         _ => format!("[\n  {},\n]", values.join(",\n  ")),

@@ -5,6 +5,7 @@ use super::edit::{Edit, FieldPath};
 use super::is_exported_from_cluster;
 use super::planner::{ManualChangeReason, NewPdb, PatchPlanner, PlannedEdits, check_template_patchable};
 use super::yaml::{CommentedEntry, Yaml};
+use crate::base::Collect;
 use crate::config::selector::{HOSTNAME_LABEL, ZONE_LABEL};
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::checks::lints::POLICY_V1_SINCE_K8S_MINOR;
@@ -140,8 +141,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         let mut names =
             [app.object.name.to_owned()].into_iter().chain((2..).map(|n| format!("{}-{n}", app.object.name)));
         let name = names.find(is_free).unwrap_or_default();
-        let mut spec: Vec<CommentedEntry> =
-            fields.iter().map(|(field, value)| CommentedEntry::new(field, value.to_yaml())).collect();
+        let mut spec = fields.iter().map(|(field, value)| CommentedEntry::new(field, value.to_yaml())).collect_vec();
         spec.iter_mut().take(1).for_each(|first| first.comment = PDB_PATCH_COMMENT.to_owned());
         spec.push(CommentedEntry::new("selector", self.selector_for_only_this_workload(app)?));
         let api =
@@ -250,7 +250,7 @@ impl<'a> PatchPlanner<'_, 'a> {
                         if comment.is_empty() { reason } else { &comment },
                     )
                 };
-                fields.into_iter().map(edit).collect()
+                fields.into_iter().map(edit).collect_vec()
             }
             None => {
                 fields.push(CommentedEntry::new("labelSelector", self.selector_for_only_this_workload(app)?));

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::change::BalancerChange;
 use super::edit::{Edit, FieldPath};
 use super::planner::{ManualChangeReason, PatchPlanner, PlannedEdits, WorkloadWithServices};
+use crate::base::Collect;
 use crate::import::apps::network::balancers::{
     ALB_ANNOTATION_PREFIX, ALB_HEALTH_CHECK_ANNOTATIONS, AWS_HEALTH_CHECK_ANNOTATIONS, AWS_LB_ANNOTATION_PREFIX,
     AZURE_LB_ANNOTATION_PREFIX, GKE_HEALTH_CHECK_FIELDS, READINESS_GATE_LABELS, find_gke_backend_config,
@@ -79,7 +80,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         let services = subject.services.iter();
         if !via_ingress {
             let exposed = services.filter(|service| service.service_type() == "LoadBalancer");
-            return exposed.map(|service| BalancerBackend { service: service.object, ingress: None }).collect();
+            return exposed.map(|service| BalancerBackend { service: service.object, ingress: None }).collect_vec();
         }
         let origin = subject.app.table.lines.iter().find(|row| row.key == "service").map(|row| &row.origin);
         let mut backends = Vec::new();
@@ -141,7 +142,7 @@ impl<'a> PatchPlanner<'_, 'a> {
             .and_then(|at| at.text());
         let others = existing.unwrap_or_default().split(',').map(str::trim);
         let others = others.filter(|it| it.split_once('=').is_some_and(|(key, _)| key.trim() != name));
-        let attributes: Vec<String> = others.map(str::to_owned).chain([format!("{name}={value}")]).collect();
+        let attributes = others.map(str::to_owned).chain([format!("{name}={value}")]).collect_vec();
         Some(vec![Edit::set(path, attributes.join(","), CONNECTION_DRAINING_PATCH_COMMENT)])
     }
 

@@ -3,6 +3,7 @@
 use toml::{Table, Value};
 
 use super::yaml::Yaml;
+use crate::base::Collect;
 use crate::config::quantity::span;
 
 /// A new value for a key of an imported scenario.
@@ -263,5 +264,5 @@ fn format_assignments(fields: &FieldValues) -> String {
         NumberOrText::Number(number) => format!("{name}: {number}"),
         NumberOrText::Text(text) => format!("{name}: {text}"),
     };
-    fields.iter().map(assignment).collect::<Vec<_>>().join(" and ")
+    fields.iter().map(assignment).collect_vec().join(" and ")
 }

@@ -3,6 +3,7 @@
 use super::edit::{Edit, FieldPath};
 use super::planner::{ManualChangeReason, PatchPlanner, PlannedEdits};
 use super::pods::may_hold_secret;
+use crate::base::Collect;
 use crate::import::apps::App;
 use crate::import::apps::lifecycle::shutdown::mounted_config_maps;
 
@@ -31,9 +32,8 @@ impl<'a> PatchPlanner<'_, 'a> {
 fn with_lameduck(corefile: &str, seconds: u64) -> Option<String> {
     let code = |line: &'_ str| line.split('#').next().unwrap_or_default().trim_end().to_owned();
     let starts_with = |line: &str, word: &str| code(line).split_whitespace().next() == Some(word);
-    let mut lines: Vec<String> =
-        corefile.lines().filter(|it| !starts_with(it, "lameduck")).map(str::to_owned).collect();
-    let places: Vec<usize> = (0..lines.len()).filter(|place| starts_with(&lines[*place], "health")).collect();
+    let mut lines = corefile.lines().filter(|it| !starts_with(it, "lameduck")).map(str::to_owned).collect_vec();
+    let places = (0..lines.len()).filter(|place| starts_with(&lines[*place], "health")).collect_vec();
     let [place] = places[..] else { return None };
     let health = code(&lines[place]);
     let indent = &health[..health.len() - health.trim_start().len()];

@@ -1,6 +1,7 @@
 //! Edits of one object, and their two written forms: a strategic merge patch and a JSON patch (RFC 6902).
 
 use super::yaml::{CommentedEntry, Yaml};
+use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::syntax::tree::{YamlNode, YamlRef, YamlValue};
 
@@ -53,7 +54,7 @@ impl FieldPath {
     }
 
     fn with_step(&self, step: PathStep) -> FieldPath {
-        FieldPath(self.0.iter().cloned().chain([step]).collect())
+        FieldPath(self.0.iter().cloned().chain([step]).collect_vec())
     }
 
     pub(super) fn find_value_in<'n>(&self, root: YamlRef<'n>) -> Option<YamlRef<'n>> {

@@ -6,7 +6,7 @@ use super::edit::EditedObject;
 use super::is_exported_from_cluster;
 use super::planner::{NewPdb, PatchPlanner};
 use super::yaml::{CommentedEntry, Yaml, format_comment};
-use crate::base::DynSort;
+use crate::base::{Collect, DynSort};
 use crate::config::escape::shell_quote;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, is_workload_kind};
@@ -36,10 +36,10 @@ pub(crate) struct PatchFile {
 pub(super) fn patch_files_in_apply_order(planner: &PatchPlanner<'_, '_>) -> Vec<PatchFile> {
     let mut namesakes: BTreeMap<(&str, &str), usize> = BTreeMap::new();
     planner.input.objects.iter().for_each(|object| *namesakes.entry((object.kind_name, object.name)).or_default() += 1);
-    let mut edited: Vec<&EditedObject<'_>> = planner.edited_objects.values().collect();
+    let mut edited = planner.edited_objects.values().collect_vec();
     edited.dyn_sort_by_key(|edited| is_workload_kind(edited.object.kind));
     let mut names = UniqueNameAllocator::with_reserved(&["kustomization"]);
-    let mut files: Vec<PatchFile> = planner.new_pdbs.iter().map(|it| new_pdb_file(it, &mut names)).collect();
+    let mut files = planner.new_pdbs.iter().map(|it| new_pdb_file(it, &mut names)).collect_vec();
     files.extend(
         edited
             .into_iter()
@@ -135,7 +135,7 @@ fn with_object_header(object: &Object<'_>, fields: Vec<CommentedEntry>) -> Yaml 
         CommentedEntry::new("kind", object.kind_name),
         CommentedEntry::new("metadata", Yaml::Map(metadata)),
     ];
-    Yaml::Map(header.into_iter().chain(rest).collect())
+    Yaml::Map(header.into_iter().chain(rest).collect_vec())
 }
 
 /// Returns the name and contents of each file in the patch folder. `manual_instructions` are instructions for the
@@ -149,7 +149,7 @@ pub(crate) fn patch_folder_files(objects: &[PatchFile], manual_instructions: &[&
 
 fn render_kustomize_component(objects: &[PatchFile], manual_instructions: &[&str]) -> String {
     let resources = objects.iter().filter(|file| file.kustomize_entry.is_none()).map(|file| file.name.as_str());
-    let patches: Vec<Yaml> = objects.iter().filter_map(|file| file.kustomize_entry.clone()).collect();
+    let patches = objects.iter().filter_map(|file| file.kustomize_entry.clone()).collect_vec();
     let mut fields = vec![
         CommentedEntry::new("apiVersion", "kustomize.config.k8s.io/v1alpha1"),
         CommentedEntry::new("kind", "Component"),
@@ -169,7 +169,7 @@ fn render_apply_script(objects: &[PatchFile]) -> String {
                  --dry-run=server, are passed to kubectl.";
     let mut text = format!("#!/bin/sh\n{}set -eu\nfolder=$(dirname -- \"$0\")\n\n", format_comment(about, 0));
     for file in objects {
-        let words: Vec<String> = file.kubectl_args.iter().map(|word| shell_quote(word)).collect();
+        let words = file.kubectl_args.iter().map(|word| shell_quote(word)).collect_vec();
         // kubectl splits the value of -f at commas, which the folder's path may contain.
         let redirect = if words.last().is_some_and(|flag| flag == "-f") { "- <" } else { "" };
         text += &format!("kubectl {} {redirect}\"$folder/{}\" \"$@\"\n", words.join(" "), file.name);

@@ -22,7 +22,7 @@ use super::output::tables::ScenarioTable;
 use super::sources::read::Files;
 use super::syntax::tree::{Document, YamlNode, YamlRef, YamlValue};
 use super::{Options, import_with_inspector};
-use crate::base::{CollectBTreeMap, DynSort, Version};
+use crate::base::{Collect, DynSort, Version};
 pub(crate) use change::SettingChangeRequest;
 use edit::{Edit, EditedObject, FieldPath};
 pub(crate) use folder::{APPLY_SCRIPT_FILE_NAME, PatchFile, patch_folder_files};
@@ -102,10 +102,10 @@ pub(crate) fn plan_patches(
 fn apply_patches(files: &Files, planner: &PatchPlanner<'_, '_>) -> Files {
     // The input may define an object several times, and the copies must stay identical.
     let copies = FlattenedObjects::from_documents(&files.documents).objects.into_iter();
-    let nodes: BTreeMap<_, YamlNode> =
-        planner.edited_objects.iter().map(|(identity, it)| (*identity, object_after_rollout(it))).collect_map();
-    let replacements =
-        copies.filter_map(|copy| Some((std::ptr::from_ref(copy.yaml.node), nodes.get(&copy.identity())?))).collect();
+    let nodes = planner.edited_objects.iter().map(|(identity, it)| (*identity, object_after_rollout(it))).collect_map();
+    let replacements = copies
+        .filter_map(|copy| Some((std::ptr::from_ref(copy.yaml.node), nodes.get(&copy.identity())?)))
+        .collect_map();
     let mut patched = files.clone();
     for (original, copy) in files.documents.iter().zip(&mut patched.documents) {
         replace_objects(&original.node, &mut copy.node, &replacements);
@@ -153,10 +153,10 @@ fn source_file_names(files: &Files, objects: &[Object<'_>]) -> Vec<String> {
     if files.live_cluster.is_some() || objects.iter().any(is_exported_from_cluster) {
         return Vec::new();
     }
-    let mut indexes: Vec<u32> = objects.iter().map(|object| object.yaml.file_index).collect();
+    let mut indexes = objects.iter().map(|object| object.yaml.file_index).collect_vec();
     indexes.dyn_sort();
     indexes.dedup();
-    indexes.into_iter().map(|index| files.file_names[index as usize].clone()).collect()
+    indexes.into_iter().map(|index| files.file_names[index as usize].clone()).collect_vec()
 }
 
 /// Whether the object was exported from a cluster.

@@ -6,7 +6,7 @@ use super::change::{SettingChangeRequest, WorkloadChange};
 use super::edit::{Edit, EditedObject};
 use super::yaml::Yaml;
 use super::{PatchOutcome, ResolvedInput};
-use crate::base::{CollectBTreeMap, DynSort, Version};
+use crate::base::{Collect, DynSort, Version};
 use crate::import::apps::network::services::Service;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::kinds::Kind;
@@ -41,7 +41,7 @@ pub(super) struct PlannedEdits<'a> {
 
 impl<'a> PlannedEdits<'a> {
     pub(super) fn for_object(object: Object<'a>, edits: impl IntoIterator<Item = Edit>) -> PlannedEdits<'a> {
-        PlannedEdits { edits: edits.into_iter().map(|edit| (object, edit)).collect(), ..PlannedEdits::default() }
+        PlannedEdits { edits: edits.into_iter().map(|edit| (object, edit)).collect_vec(), ..PlannedEdits::default() }
     }
 
     pub(super) fn with_note(mut self, note: Option<&'static str>) -> PlannedEdits<'a> {
@@ -86,7 +86,7 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
             input,
             oldest_version: kubelets.fold(version.min(input.current_version), Ord::min),
             objects_by_kind: BTreeMap::new(),
-            pdbs: input.objects.iter().filter(|object| object.kind == Kind::Pdb).copied().collect(),
+            pdbs: input.objects.iter().filter(|object| object.kind == Kind::Pdb).copied().collect_vec(),
             apps_by_namespace: BTreeMap::new(),
             edited_objects: BTreeMap::new(),
             new_pdbs: Vec::new(),
@@ -114,16 +114,15 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
 
     /// Plans all requests, and returns their outcomes in the same order.
     pub(super) fn plan_all_requests(&mut self, requests: &[SettingChangeRequest]) -> Vec<PatchOutcome> {
-        let mut subjects: Vec<WorkloadWithServices<'r, 'a>> =
-            self.input.apps.iter().map(|app| WorkloadWithServices { app, services: Vec::new() }).collect();
+        let mut subjects =
+            self.input.apps.iter().map(|app| WorkloadWithServices { app, services: Vec::new() }).collect_vec();
         for service in self.input.services {
             service.apps.iter().for_each(|index| subjects[*index].services.push(service));
         }
-        let by_name: BTreeMap<&str, &WorkloadWithServices<'r, 'a>> =
-            subjects.iter().map(|it| (it.app.name.as_str(), it)).collect_map();
+        let by_name = subjects.iter().map(|it| (it.app.name.as_str(), it)).collect_map();
         let (mut outcomes, mut changes) = (vec![PatchOutcome::NoMatchingField; requests.len()], Vec::new());
         for (index, SettingChangeRequest { path, value }) in requests.iter().enumerate() {
-            match path.splitn(3, '.').collect::<Vec<_>>()[..] {
+            match path.splitn(3, '.').collect_vec()[..] {
                 ["app", name, key] => {
                     changes.extend(WorkloadChange::from_setting(key, value).map(|change| (change, index, name)))
                 }

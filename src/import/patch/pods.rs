@@ -4,7 +4,7 @@ use super::change::FieldValues;
 use super::edit::{Edit, FieldPath};
 use super::planner::{ManualChangeReason, PatchPlanner, PlannedEdits, WorkloadWithServices};
 use super::yaml::{CommentedEntry, Yaml};
-use crate::base::DynSort;
+use crate::base::{Collect, DynSort};
 use crate::import::apps::App;
 use crate::import::apps::lifecycle::hooks::{self, PreStopEffect};
 use crate::import::apps::lifecycle::mesh;
@@ -40,7 +40,7 @@ struct ServingContainer<'a> {
 
 impl<'a> WorkloadWithServices<'_, 'a> {
     fn client_facing_ports(&self) -> Vec<&'a str> {
-        self.services.iter().flat_map(|service| &service.client_ports).copied().collect()
+        self.services.iter().flat_map(|service| &service.client_ports).copied().collect_vec()
     }
 
     fn serving_containers(&self) -> Vec<ServingContainer<'a>> {
@@ -51,7 +51,7 @@ impl<'a> WorkloadWithServices<'_, 'a> {
             .items_at("containers")
             .enumerate()
             .map(|(index, at)| ServingContainer { index, yaml: at });
-        all.filter(|server| serving.iter().any(|it| std::ptr::eq(it.node, server.yaml.node))).collect()
+        all.filter(|server| serving.iter().any(|it| std::ptr::eq(it.node, server.yaml.node))).collect_vec()
     }
 
     /// The TCP port on which a container serves, as a number or a name.
@@ -59,8 +59,7 @@ impl<'a> WorkloadWithServices<'_, 'a> {
         let is_tcp = |port: &YamlRef<'_>| matches!(port.text_at("protocol"), None | Some("TCP"));
         let clients = self.client_facing_ports();
         let ports = self.services.iter().flat_map(|service| service.object.yaml.items_at("spec.ports")).filter(is_tcp);
-        let mut targets: Vec<YamlRef<'_>> =
-            ports.filter_map(|port| port.field("targetPort").or(port.field("port"))).collect();
+        let mut targets = ports.filter_map(|port| port.field("targetPort").or(port.field("port"))).collect_vec();
         targets.dyn_sort_by_key(|target| !target.text().is_some_and(|it| clients.contains(&it)));
         let declared = container.items_at("ports").filter(is_tcp);
         let is_declared = |target: &&YamlRef<'_>| {
@@ -183,7 +182,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         let removals =
             others.map(|(key, _)| Edit::remove(path.with_key_appended(key), "A hook can have only one handler."));
         Ok(PreStopHookEdits {
-            edits: [edit].into_iter().chain(removals).collect(),
+            edits: [edit].into_iter().chain(removals).collect_vec(),
             inserted_sleep_seconds: 0,
             needs_sleep_binary: !is_native,
         })
@@ -351,7 +350,7 @@ fn copy_probe_handler(probe: YamlRef<'_>, handlers: &[&str]) -> Option<Vec<Comme
     };
     let timeout = probe.u64_at("timeoutSeconds").map(|seconds| CommentedEntry::new("timeoutSeconds", seconds));
     (!may_hold_secret(&handler.render()))
-        .then(|| [CommentedEntry::new(key, handler)].into_iter().chain(timeout).collect())
+        .then(|| [CommentedEntry::new(key, handler)].into_iter().chain(timeout).collect_vec())
 }
 
 /// A probe of an HTTP or gRPC health endpoint that the container is known to have.

@@ -2,6 +2,7 @@
 
 use super::planner::{ManualChangeReason, PatchPlanner};
 use super::yaml::{CommentedEntry, Yaml};
+use crate::base::Collect;
 use crate::import::apps::App;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
@@ -26,13 +27,14 @@ impl<'a> SelectorBuilder<'a> {
     fn from_workload(app: &App<'a>) -> SelectorBuilder<'a> {
         let given = app.object.yaml.get("spec.selector").filter(|at| at.map_entries().next().is_some());
         let Some(at) = given else {
-            let labels = app.labels.iter().filter(|(key, _)| is_label_stable_across_releases(key)).copied().collect();
+            let labels =
+                app.labels.iter().filter(|(key, _)| is_label_stable_across_releases(key)).copied().collect_vec();
             return SelectorBuilder { labels, expressions: Vec::new() };
         };
         let is_plain = at.field("matchLabels").or(at.field("matchExpressions")).is_none();
         SelectorBuilder {
             labels: labels_at(app.object.yaml, if is_plain { "spec.selector" } else { "spec.selector.matchLabels" }),
-            expressions: at.items_at("matchExpressions").map(Yaml::from_parsed).collect(),
+            expressions: at.items_at("matchExpressions").map(Yaml::from_parsed).collect_vec(),
         }
     }
 
@@ -40,7 +42,7 @@ impl<'a> SelectorBuilder<'a> {
         let labels = Yaml::map(self.labels.iter().map(|(key, value)| (*key, Yaml::from(*value))));
         let labels = (!self.labels.is_empty()).then(|| CommentedEntry::new("matchLabels", labels));
         let expressions = CommentedEntry::new("matchExpressions", Yaml::List(self.expressions.clone()));
-        Yaml::Map(labels.into_iter().chain((!self.expressions.is_empty()).then_some(expressions)).collect())
+        Yaml::Map(labels.into_iter().chain((!self.expressions.is_empty()).then_some(expressions)).collect_vec())
     }
 
     fn to_selector(&self) -> Selector {
@@ -95,6 +97,6 @@ impl<'a> PatchPlanner<'_, 'a> {
         };
         of_kind(Kind::Job, "spec.template.metadata.labels")
             .chain(of_kind(Kind::CronJob, "spec.jobTemplate.spec.template.metadata.labels"))
-            .collect()
+            .collect_vec()
     }
 }

@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use crate::base::Collect;
 use crate::config::{escaped, is_unsafe};
 use crate::import::syntax::tree::{YamlNode, YamlRef, YamlValue};
 
@@ -55,11 +56,11 @@ impl From<u64> for Yaml {
 
 impl Yaml {
     pub(super) fn map<'k>(entries: impl IntoIterator<Item = (&'k str, Yaml)>) -> Yaml {
-        Yaml::Map(entries.into_iter().map(|(key, value)| CommentedEntry::new(key, value)).collect())
+        Yaml::Map(entries.into_iter().map(|(key, value)| CommentedEntry::new(key, value)).collect_vec())
     }
 
     pub(super) fn string_list<'t>(texts: impl IntoIterator<Item = &'t str>) -> Yaml {
-        Yaml::List(texts.into_iter().map(Yaml::from).collect())
+        Yaml::List(texts.into_iter().map(Yaml::from).collect_vec())
     }
 
     /// A copy of a part of a manifest. Scalars other than integers become text.
@@ -69,7 +70,7 @@ impl Yaml {
                 Some(number) => Yaml::Integer(number),
                 None => yaml.text().map_or(Yaml::Null, Yaml::from),
             },
-            YamlValue::List(_) => Yaml::List(yaml.list_items().map(Yaml::from_parsed).collect()),
+            YamlValue::List(_) => Yaml::List(yaml.list_items().map(Yaml::from_parsed).collect_vec()),
             YamlValue::Map(_) => Yaml::map(yaml.map_entries().map(|(key, value)| (key, Yaml::from_parsed(value)))),
         }
     }
@@ -81,9 +82,9 @@ impl Yaml {
             Yaml::Null => scalar("null", false),
             Yaml::Integer(number) => scalar(&number.to_string(), false),
             Yaml::Text(text) => scalar(text, !is_safe_unquoted(text)),
-            Yaml::List(items) => YamlValue::List(items.iter().map(|item| item.to_node(line)).collect()),
+            Yaml::List(items) => YamlValue::List(items.iter().map(|item| item.to_node(line)).collect_vec()),
             Yaml::Map(entries) => {
-                YamlValue::Map(entries.iter().map(|it| (it.key.as_str().into(), it.value.to_node(line))).collect())
+                YamlValue::Map(entries.iter().map(|it| (it.key.as_str().into(), it.value.to_node(line))).collect_vec())
             }
         };
         YamlNode { line, value }

@@ -6,7 +6,7 @@ use super::expression::{ExprValue, ExprVariables, Expression};
 use super::manifest::{self, YamlTemplate};
 use super::query::{NamedQueries, ObjectQuery};
 use super::{Profile, Profiles};
-use crate::base::{CollectBTreeSet, DynSort};
+use crate::base::{Collect, DynSort};
 use crate::config::{Item, Place, Problem, Reader, Sources, TextSpan, code};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
@@ -54,7 +54,9 @@ impl OperatorCreationRule {
         self.lookups.bind_results_as_variables(&mut scope, index, owner.namespace);
         let items: Vec<Option<ExprValue<'_>>> = match self.for_each_item.as_ref().map(|each| each.evaluate(&scope)) {
             None => vec![None],
-            Some(Some(ExprValue::Node(list))) => list.list_items().map(|item| Some(ExprValue::Node(item))).collect(),
+            Some(Some(ExprValue::Node(list))) => {
+                list.list_items().map(|item| Some(ExprValue::Node(item))).collect_vec()
+            }
             Some(Some(ExprValue::Text { .. }) | None) => Vec::new(),
         };
         let mut documents = Vec::new();
@@ -89,7 +91,7 @@ fn with_owner_reference(mut node: YamlNode, owner: &Object<'_>) -> YamlNode {
     let line = node.line;
     let text = |text: &str| YamlNode { line, value: YamlValue::Scalar { text: text.into(), quoted: true } };
     let reference = [("apiVersion", owner.api_version), ("kind", owner.kind_name), ("name", owner.name)];
-    let reference = YamlValue::Map(reference.iter().map(|(key, value)| ((*key).into(), text(value))).collect());
+    let reference = YamlValue::Map(reference.iter().map(|(key, value)| ((*key).into(), text(value))).collect_vec());
     let references = YamlNode { line, value: YamlValue::List(vec![YamlNode { line, value: reference }]) };
     if let YamlValue::Map(fields) = &mut node.value
         && let Some((_, metadata)) = fields.iter_mut().find(|(key, _)| &**key == "metadata")
@@ -146,8 +148,7 @@ impl Profiles {
             }
         }
         let index = ObjectIndex::new(objects);
-        let with_pods: BTreeSet<&str> =
-            objects.iter().filter(|it| it.kind == Kind::Pod).map(|it| it.namespace).collect_set();
+        let with_pods = objects.iter().filter(|it| it.kind == Kind::Pod).map(|it| it.namespace).collect_set();
         // An export of a live cluster already shows everything that the operator has created.
         let is_exported = |owner: &Object<'_>| {
             owner.kind == Kind::KnownCustomResource
@@ -175,8 +176,8 @@ pub(crate) fn merge_operator_objects<'a>(objects: &[Object<'a>], created: &'a [D
     if created.is_empty() {
         return all;
     }
-    let pods = ExistingPods::new(objects, &created.iter().map(|object| object.namespace).collect());
-    let mut known: BTreeSet<_> = objects.iter().map(Object::identity).collect_set();
+    let pods = ExistingPods::new(objects, &created.iter().map(|object| object.namespace).collect_set());
+    let mut known = objects.iter().map(Object::identity).collect_set();
     for mut object in created {
         if object.name.is_empty() || pods.has_pods_of_workload(&object) || !known.insert(object.identity()) {
             continue;

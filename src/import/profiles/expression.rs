@@ -3,6 +3,7 @@
 //! An expression is `[not] VALUE [OPERATOR VALUE]`. A value is one or more terms separated by `|`, of which the first
 //! that exists counts. A term is a dotted path, a literal, or `min` or `max` followed by paths.
 
+use crate::base::Collect;
 use crate::import::syntax::tree::{Location, YamlRef, YamlValue};
 
 /// The top-level Kubernetes object fields that an expression's path may start with. Other paths start with a variable
@@ -62,7 +63,7 @@ pub(super) struct ExprVariables<'a> {
 
 impl<'a> ExprVariables<'a> {
     pub(super) fn define_variable(&mut self, name: &str, values: impl IntoIterator<Item = ExprValue<'a>>) {
-        self.bindings.push((name.to_owned(), values.into_iter().collect()));
+        self.bindings.push((name.to_owned(), values.into_iter().collect_vec()));
     }
 
     /// All values at a path. There can be several, because a path leads through every item of a list.
@@ -122,7 +123,7 @@ enum Operand {
 impl Operand {
     fn parse(words: &[&str], variables: &[&str]) -> Result<Operand, String> {
         let path = |word: &&str| {
-            let steps: Vec<String> = word.split('.').map(str::to_owned).collect();
+            let steps = word.split('.').map(str::to_owned).collect_vec();
             match variables.iter().chain(&OBJECT_TOP_LEVEL_FIELDS).any(|name| *name == steps[0]) {
                 true => Ok(steps),
                 false => Err(format!(
@@ -150,13 +151,13 @@ impl Operand {
 
     fn evaluate_all<'a>(&self, scope: &ExprVariables<'a>) -> Vec<ExprValue<'a>> {
         let numbers = |paths: &[Vec<String>]| {
-            paths.iter().flat_map(|path| scope.values_at(path)).filter(|it| it.number().is_some()).collect::<Vec<_>>()
+            paths.iter().flat_map(|path| scope.values_at(path)).filter(|it| it.number().is_some()).collect_vec()
         };
         match self {
             Operand::Literal(text) => vec![ExprValue::literal(text)],
             Operand::Path(path) => scope.values_at(path),
-            Operand::Min(paths) => numbers(paths).into_iter().min_by_key(ExprValue::number).into_iter().collect(),
-            Operand::Max(paths) => numbers(paths).into_iter().max_by_key(ExprValue::number).into_iter().collect(),
+            Operand::Min(paths) => numbers(paths).into_iter().min_by_key(ExprValue::number).into_iter().collect_vec(),
+            Operand::Max(paths) => numbers(paths).into_iter().max_by_key(ExprValue::number).into_iter().collect_vec(),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! The `manifest` of a `[[creates]]` table: YAML documents whose values may be expressions.
 
 use super::expression::{ExprValue, ExprVariables, Expression, ExpressionTemplate};
+use crate::base::Collect;
 use crate::import::syntax::parse::{self, ParseFailure};
 use crate::import::syntax::tree::{Location, YamlNode, YamlRef, YamlValue};
 
@@ -50,7 +51,7 @@ pub(super) fn parse_manifest_template(
         }
         YamlTemplate::parse(at, variables, errors)
     };
-    documents.iter().filter(|node| !node.is_null()).map(parse).collect()
+    documents.iter().filter(|node| !node.is_null()).map(parse).collect_vec()
 }
 
 impl YamlTemplate {
@@ -63,7 +64,7 @@ impl YamlTemplate {
                 })
             }
             YamlValue::List(_) => {
-                YamlTemplate::List(yaml.list_items().map(|it| YamlTemplate::parse(it, variables, errors)).collect())
+                YamlTemplate::List(yaml.list_items().map(|it| YamlTemplate::parse(it, variables, errors)).collect_vec())
             }
             YamlValue::Map(_) => {
                 let mut conditions = Vec::new();
@@ -77,7 +78,7 @@ impl YamlTemplate {
                 }
                 let entries = yaml.map_entries().filter(|(key, _)| *key != TEMPLATE_CONDITION_KEY);
                 let entries = entries.map(|(key, value)| (key.into(), YamlTemplate::parse(value, variables, errors)));
-                YamlTemplate::Map { conditions, entries: entries.collect() }
+                YamlTemplate::Map { conditions, entries: entries.collect_vec() }
             }
         }
     }
@@ -92,7 +93,7 @@ impl YamlTemplate {
                 ExprValue::Text { text, .. } => YamlValue::Scalar { text: text.into(), quoted: false },
             },
             YamlTemplate::List(items) => {
-                YamlValue::List(items.iter().filter_map(|it| it.instantiate(scope, origin)).collect())
+                YamlValue::List(items.iter().filter_map(|it| it.instantiate(scope, origin)).collect_vec())
             }
             YamlTemplate::Map { conditions, .. }
                 if !conditions.iter().all(|condition| condition.evaluates_to_true(scope)) =>
@@ -102,7 +103,7 @@ impl YamlTemplate {
             YamlTemplate::Map { entries, .. } => {
                 let entry =
                     |(key, value): &(Box<str>, YamlTemplate)| Some((key.clone(), value.instantiate(scope, origin)?));
-                YamlValue::Map(entries.iter().filter_map(entry).collect())
+                YamlValue::Map(entries.iter().filter_map(entry).collect_vec())
             }
         };
         Some(YamlNode { line: origin.line, value })
@@ -113,9 +114,11 @@ impl YamlTemplate {
 fn copy_with_line_number(node: &YamlNode, line: u32) -> YamlNode {
     let value = match &node.value {
         YamlValue::Scalar { .. } => node.value.clone(),
-        YamlValue::List(items) => YamlValue::List(items.iter().map(|item| copy_with_line_number(item, line)).collect()),
+        YamlValue::List(items) => {
+            YamlValue::List(items.iter().map(|item| copy_with_line_number(item, line)).collect_vec())
+        }
         YamlValue::Map(entries) => YamlValue::Map(
-            entries.iter().map(|(key, value)| (key.clone(), copy_with_line_number(value, line))).collect(),
+            entries.iter().map(|(key, value)| (key.clone(), copy_with_line_number(value, line))).collect_vec(),
         ),
     };
     YamlNode { line, value }

@@ -1,5 +1,6 @@
 //! The `match` table of a profile's rule, which recognizes workloads by kind, name, image and labels.
 
+use crate::base::Collect;
 use crate::config::selector::{Operator, Selector};
 use crate::config::{Item, Reader, code};
 use crate::import::apps::App;
@@ -22,8 +23,8 @@ pub(super) struct WorkloadMatcher {
 impl WorkloadMatcher {
     /// Parses one table, or an array of tables that are alternatives.
     pub(super) fn parse_alternatives(item: &Item<'_>) -> Vec<WorkloadMatcher> {
-        let tables = if item.is_table() { item.table().into_iter().collect() } else { item.tables() };
-        tables.into_iter().map(WorkloadMatcher::parse).collect()
+        let tables = if item.is_table() { item.table().into_iter().collect_vec() } else { item.tables() };
+        tables.into_iter().map(WorkloadMatcher::parse).collect_vec()
     }
 
     fn parse(mut reader: Reader<'_>) -> WorkloadMatcher {
@@ -51,7 +52,7 @@ impl WorkloadMatcher {
 
 /// Parses one glob pattern or a list of them. Empty if the key is absent.
 pub(super) fn parse_glob_patterns(item: &Item<'_>) -> Vec<Pattern> {
-    item.names().unwrap_or_default().into_iter().map(Pattern::new).collect()
+    item.names().unwrap_or_default().into_iter().map(Pattern::new).collect_vec()
 }
 
 /// Whether a pattern matches the repository of the container's image, or its end after any `/`. For example, `etcd`

@@ -22,6 +22,7 @@ use std::sync::LazyLock;
 
 use super::apps::App;
 use super::message::{Message, Unusable, code};
+use crate::base::Collect;
 use crate::config::{Diagnostics, SourceId, Sources};
 use creates::OperatorCreationRule;
 use matcher::WorkloadMatcher;
@@ -63,7 +64,7 @@ const BUILT_IN_PROFILE_FILES: &[(&str, &str)] = embedded! {
 
 /// The shipped profiles. A test ensures that none is dropped here for being invalid.
 static BUILT_IN_PROFILES: LazyLock<Vec<Profile>> = LazyLock::new(|| {
-    BUILT_IN_PROFILE_FILES.iter().filter_map(|(name, text)| parse_profile_text(name, text).ok()).collect()
+    BUILT_IN_PROFILE_FILES.iter().filter_map(|(name, text)| parse_profile_text(name, text).ok()).collect_vec()
 });
 
 /// The contents of a valid profile file.
@@ -135,7 +136,7 @@ impl Profiles {
             Message::warning(code::UNUSED_PROFILE, &profile.file, text)
                 .with_help("compare its `match` tables with the kinds, images and labels in the manifests")
         };
-        self.user_profiles.iter().filter(|profile| !is_used(profile)).map(warning).collect()
+        self.user_profiles.iter().filter(|profile| !is_used(profile)).map(warning).collect_vec()
     }
 
     pub(super) fn add(&mut self, profile: Profile) -> Result<(), Unusable> {

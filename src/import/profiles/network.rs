@@ -3,7 +3,7 @@
 
 use super::matcher::{WorkloadMatcher, parse_glob_patterns};
 use super::{Profile, Profiles};
-use crate::base::{Span, Version};
+use crate::base::{Collect, Span, Version};
 use crate::config::{Item, Reader, code};
 use crate::import::apps::App;
 use crate::import::syntax::parse::{self, ParseFailure};
@@ -153,7 +153,7 @@ fn required_text(reader: &mut Reader<'_>, key: &'static str) -> String {
 }
 
 fn string_list(item: &Item<'_>) -> Vec<String> {
-    item.names().unwrap_or_default().into_iter().map(str::to_owned).collect()
+    item.names().unwrap_or_default().into_iter().map(str::to_owned).collect_vec()
 }
 
 /// Parses the table in `item`, if there is one, and reports its unknown keys.
@@ -196,7 +196,7 @@ impl NetworkRule {
 impl L2AndGatewaySettings {
     pub(super) fn parse(reader: &mut Reader<'_>) -> L2AndGatewaySettings {
         let l2 = parse_table(&reader.optional("l2"), L2Announcer::parse);
-        let gateways = reader.optional("gateway").tables().into_iter().map(GatewayController::parse).collect();
+        let gateways = reader.optional("gateway").tables().into_iter().map(GatewayController::parse).collect_vec();
         L2AndGatewaySettings { l2, gateways }
     }
 
@@ -217,7 +217,7 @@ impl L2Announcer {
         };
         let since = |reader: &mut Reader<'_>| {
             let version = |key: &'static str| Some((key.to_owned(), reader.optional(key).version()?));
-            L2_ANNOUNCEMENT_BOOLEAN_KEYS.into_iter().filter_map(version).collect()
+            L2_ANNOUNCEMENT_BOOLEAN_KEYS.into_iter().filter_map(version).collect_vec()
         };
         let preset = reader.required("preset").choice(&[("metallb", "metallb"), ("cilium", "cilium")]);
         L2Announcer {
@@ -263,7 +263,7 @@ impl GatewayController {
             gateway_classes: parse_glob_patterns(&reader.optional("classes")),
             data_plane,
             default_namespace: optional_text(&mut reader, "namespace").unwrap_or_default(),
-            parameter_mappings: reader.optional("parameters").entries().into_iter().filter_map(parameter).collect(),
+            parameter_mappings: reader.optional("parameters").entries().into_iter().filter_map(parameter).collect_vec(),
             unsupported_fields: string_list(&reader.optional("unsupported")),
             merges_parameters: reader.optional("merges_parameters").bool().unwrap_or(true),
             class_defaults_label: optional_text(&mut reader, "class_defaults_label"),

@@ -3,6 +3,7 @@
 use super::expression::{Expression, ExpressionTemplate};
 use super::matcher::{LabelPatterns, parse_glob_patterns};
 use super::query::{NamedQueries, ObjectQuery};
+use crate::base::Collect;
 use crate::config::printed::{printed_key, printed_value};
 use crate::config::{Entry, Item, Problem, Reader, Setting, Values, code};
 use crate::import::output::tables::toml_string;
@@ -185,7 +186,7 @@ impl OperatorRule {
 fn parse_string_or_list<T>(item: &Item<'_>, parse: impl Fn(&str) -> Result<T, String>) -> Vec<T> {
     let items = if item.is_string() { vec![item.clone()] } else { item.items() };
     let parsed = |item: &Item<'_>| parse(item.string()?).map_or_else(|problem| item.report_invalid(&problem), Some);
-    items.iter().filter_map(parsed).collect()
+    items.iter().filter_map(parsed).collect_vec()
 }
 
 impl RoleLabel {

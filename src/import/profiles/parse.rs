@@ -6,6 +6,7 @@ use super::network::{L2AndGatewaySettings, NetworkRule};
 use super::operator_rule::OperatorRule;
 use super::query::ObjectQuery;
 use super::{Profile, WorkloadRule};
+use crate::base::Collect;
 use crate::config::{Diagnostics, Reader, SourceId, Sources, parse};
 
 /// The version of the product profile file format.
@@ -21,12 +22,16 @@ pub(super) fn parse_profile(sources: &Sources, id: SourceId, problems: &Diagnost
     // `version` and `sources` only document what the profile was checked against, so their values are discarded.
     let _ = (reader.optional("version").string(), reader.optional("sources").names());
     let reads = ObjectQuery::parse_all(&reader.optional("reads"));
-    let creates: Vec<_> =
-        reader.optional("creates").tables().into_iter().map(|it| OperatorCreationRule::parse(it, sources)).collect();
+    let creates = reader
+        .optional("creates")
+        .tables()
+        .into_iter()
+        .map(|it| OperatorCreationRule::parse(it, sources))
+        .collect_vec();
     let network = L2AndGatewaySettings::parse(&mut reader);
     let needs_workload = creates.is_empty() && network.is_empty();
     let workloads = if needs_workload { reader.required("workload") } else { reader.optional("workload") };
-    let workloads = workloads.tables().into_iter().map(parse_workload_rule).collect();
+    let workloads = workloads.tables().into_iter().map(parse_workload_rule).collect_vec();
     reader.finish();
     Profile {
         file: sources.get(id).map(|source| source.name.clone()).unwrap_or_default(),

@@ -9,6 +9,7 @@ use super::operator_rule::OperatorRule;
 use super::roles::ServicesByLabel;
 use super::scenario_keys::ProductSettings;
 use super::{Profile, Profiles};
+use crate::base::Collect;
 use crate::import::apps::scheduling::inventory::NodeInventory;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::message::{Message, code};
@@ -118,7 +119,7 @@ impl ProductInstance<'_> {
             .iter()
             .copied()
             .filter(|at| labels.is_none_or(|labels| labels.matches_labels(&apps[*at].labels)))
-            .collect()
+            .collect_vec()
     }
 
     fn meets_rule_preconditions(&self, context: &ProfileInput<'_, '_>) -> bool {
@@ -154,7 +155,7 @@ impl ProductInstance<'_> {
     fn set_member_and_voter_lists(&self, keys: &mut ProductSettings, apps: &[App<'_>]) {
         let (first, spot) = (self.workload_indices[0], apps[self.workload_indices[0]].object.yaml.location());
         let members = self.workloads_with_labels(self.rule.members.as_ref(), apps);
-        let with: Vec<usize> = members.iter().copied().filter(|index| *index != first).collect();
+        let with = members.iter().copied().filter(|index| *index != first).collect_vec();
         if !with.is_empty() {
             keys.set_from_input("replication.with", workload_names_as_toml(&with, apps), spot);
         }
@@ -274,8 +275,8 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
         if rule.pdb_name_patterns.is_empty() || keys.value("operator.pdb").is_none_or(|pdb| pdb == "\"none\"") {
             return;
         }
-        let names: Vec<Pattern> =
-            rule.pdb_name_patterns.iter().filter_map(|it| it.render(scope)).map(|it| Pattern::new(&it)).collect();
+        let names =
+            rule.pdb_name_patterns.iter().filter_map(|it| it.render(scope)).map(|it| Pattern::new(&it)).collect_vec();
         let is_own = |pdb: &Object<'_>| {
             names.iter().any(|name| name.fits(pdb.name))
                 && installation
@@ -283,7 +284,7 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
                     .iter()
                     .any(|index| rule.pdb_selects_pods_in_any_role(pdb, &context.apps[*index]))
         };
-        let own: Vec<Object<'a>> = context.index.all_of_kind("PodDisruptionBudget").filter(is_own).collect();
+        let own = context.index.all_of_kind("PodDisruptionBudget").filter(is_own).collect_vec();
         if own.is_empty() {
             keys.remove("operator.pdb");
         }
@@ -294,7 +295,7 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
     pub(crate) fn pdbs_not_managed_by_operator(&self, objects: &[Object<'a>]) -> Vec<Object<'a>> {
         let is_plain =
             |object: &&Object<'a>| object.kind == Kind::Pdb && !self.operator_pdbs.contains(&object.identity());
-        objects.iter().filter(is_plain).copied().collect()
+        objects.iter().filter(is_plain).copied().collect_vec()
     }
 
     /// Writes the `replication` and `operator` keys. Call this after autoscalers have been applied.
@@ -364,13 +365,13 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
         };
         for ConfiguredProduct { installation, settings: keys } in &self.products {
             let Some(labels) = &installation.rule.eviction_webhook_pods else { continue };
-            let of: Vec<usize> = (0..apps.len()).filter(|index| labels.matches_labels(&apps[*index].labels)).collect();
+            let of = (0..apps.len()).filter(|index| labels.matches_labels(&apps[*index].labels)).collect_vec();
             let (list, server) = (workload_names_as_toml(&of, apps), &mut apps[installation.workload_indices[0]]);
             let is_own = |table: &&mut ScenarioTable| {
                 value(table, "app") == toml_string(&server.name)
                     && value(table, "rules").contains(EVICTION_WEBHOOK_RULE_TOML)
             };
-            let own: Vec<&mut ScenarioTable> = webhooks.iter_mut().filter(is_own).collect();
+            let own = webhooks.iter_mut().filter(is_own).collect_vec();
             if own.is_empty() && !of.is_empty() {
                 let message = format!("the eviction webhook of {} is not in the input", server.object.display_name());
                 let fix = "add its ValidatingWebhookConfiguration and Service";

@@ -1,6 +1,7 @@
 //! Queries with which a profile finds objects of the input, such as `Cluster.postgresql.cnpg.io $(instance)`.
 
 use super::expression::{ExprValue, ExprVariables, ExpressionTemplate};
+use crate::base::Collect;
 use crate::config::Item;
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
@@ -34,7 +35,7 @@ impl ObjectQuery {
     /// Parses one object query or a list of them. The queries may not refer to variables.
     pub(super) fn parse_all(item: &Item<'_>) -> Vec<ObjectQuery> {
         let items = if item.is_string() { vec![item.clone()] } else { item.items() };
-        items.iter().filter_map(|item| ObjectQuery::parse(item, &[])).collect()
+        items.iter().filter_map(|item| ObjectQuery::parse(item, &[])).collect_vec()
     }
 
     pub(super) fn matches_group_and_kind(&self, object: &Object<'_>) -> bool {
@@ -66,7 +67,7 @@ impl ObjectQuery {
                 && namespace.zip(own).is_none_or(|(wanted, own)| wanted == own)
                 && text.is_some_and(|text| pattern.fits(text))
         };
-        index.all_of_kind(&self.kind).filter(matches).collect()
+        index.all_of_kind(&self.kind).filter(matches).collect_vec()
     }
 }
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
 
-use crate::base::CollectBTreeSet;
+use crate::base::Collect;
 use crate::import::message::Message;
 use crate::import::syntax::tree::{YamlRef, YamlValue};
 use crate::import::syntax::unrendered;
@@ -53,7 +53,7 @@ impl Kustomization {
         let paths = |fields: &[&str]| {
             let entries = fields.iter().flat_map(|field| document.items_at(field));
             let paths = entries.filter_map(|entry| entry.text().or_else(|| entry.text_at("path")));
-            paths.map(|path| normalize_path(&folder.join(path))).collect()
+            paths.map(|path| normalize_path(&folder.join(path))).collect_vec()
         };
         let is_neutral = |key: &str| matches!(key, "apiVersion" | "kind" | "metadata" | "resources");
         let line = document.node.line;
@@ -109,8 +109,8 @@ pub(crate) struct FileRoles {
 
 /// Determines how the kustomizations use each file in `file_names`, for example as a patch.
 pub(crate) fn assign_kustomize_roles(kustomizations: &[Kustomization], file_names: &[String]) -> FileRoles {
-    let files: Vec<PathBuf> = file_names.iter().map(|name| normalize_path(Path::new(name))).collect();
-    let read: BTreeSet<&Path> = files.iter().map(PathBuf::as_path).collect_set();
+    let files = file_names.iter().map(|name| normalize_path(Path::new(name))).collect_vec();
+    let read = files.iter().map(PathBuf::as_path).collect_set();
     let [mut advice, mut patches, mut resources, mut folders] = [const { BTreeSet::<&Path>::new() }; 4];
     let mut warnings = Vec::new();
     for kustomization in kustomizations {
@@ -137,7 +137,7 @@ pub(crate) fn assign_kustomize_roles(kustomizations: &[Kustomization], file_name
             None => KustomizeRole::Standalone,
         }
     };
-    FileRoles { roles: files.iter().map(role).collect(), warnings }
+    FileRoles { roles: files.iter().map(role).collect_vec(), warnings }
 }
 
 /// Removes `.` and resolves `..` without consulting the file system.

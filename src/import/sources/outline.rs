@@ -1,6 +1,7 @@
 //! Reads manifests from memory, for callers that compare their fields or import them without a file system.
 
 use super::read::Files;
+use crate::base::Collect;
 use crate::config::{Key, Place, Table, Value, ValueKind};
 use crate::import::message::Unusable;
 use crate::import::syntax::tree::{YamlNode, YamlValue};
@@ -22,7 +23,10 @@ impl Files {
             let named = vec![(toml_key_without_location(name.unwrap_or_default()), yaml_to_toml_value(object))];
             (toml_key_without_location(kind.unwrap_or_default()), toml_table_from_entries(named))
         };
-        Table { entries: self.documents.iter().map(|document| entry(&document.node)).collect(), place: Place::Nowhere }
+        Table {
+            entries: self.documents.iter().map(|document| entry(&document.node)).collect_vec(),
+            place: Place::Nowhere,
+        }
     }
 }
 
@@ -38,11 +42,11 @@ fn toml_table_from_entries(entries: Vec<(Key, Value)>) -> Value {
 fn yaml_to_toml_value(node: &YamlNode) -> Value {
     let kind = match &node.value {
         YamlValue::Scalar { text, .. } => ValueKind::String(text.to_string()),
-        YamlValue::List(items) => ValueKind::Array(items.iter().map(yaml_to_toml_value).collect()),
+        YamlValue::List(items) => ValueKind::Array(items.iter().map(yaml_to_toml_value).collect_vec()),
         YamlValue::Map(entries) => {
             let present = entries.iter().filter(|(_, child)| !child.is_null());
             return toml_table_from_entries(
-                present.map(|(name, child)| (toml_key_without_location(name), yaml_to_toml_value(child))).collect(),
+                present.map(|(name, child)| (toml_key_without_location(name), yaml_to_toml_value(child))).collect_vec(),
             );
         }
     };

@@ -2,6 +2,7 @@
 //! In those dumps field names are capitalized and the `metadata` fields are inlined into the object.
 
 use super::tree::{YamlNode, YamlValue};
+use crate::base::Collect;
 
 /// Whether a document is an object or list in Kubernetes' internal format, with capitalized field names.
 pub(crate) fn is_k8s_internal_format(document: &YamlNode) -> bool {
@@ -12,7 +13,7 @@ pub(crate) fn is_k8s_internal_format(document: &YamlNode) -> bool {
 pub(crate) fn to_api_format(node: YamlNode) -> YamlNode {
     let value = match node.value {
         YamlValue::Scalar { text, quoted } => YamlValue::Scalar { text, quoted },
-        YamlValue::List(items) => YamlValue::List(items.into_iter().map(to_api_format).collect()),
+        YamlValue::List(items) => YamlValue::List(items.into_iter().map(to_api_format).collect_vec()),
         YamlValue::Map(entries) => {
             let is_object = entries.iter().any(|(key, _)| &**key == "Spec");
             let (data, own): (Vec<_>, Vec<_>) =
@@ -22,7 +23,7 @@ pub(crate) fn to_api_format(node: YamlNode) -> YamlNode {
                 let labels = LABEL_FIELDS.contains(&&*key) && node.child("matchLabels").is_none();
                 (json_field_name(&key), if labels { node } else { to_api_format(node) })
             };
-            let mut all: Vec<(Box<str>, YamlNode)> = own.into_iter().map(one).collect();
+            let mut all = own.into_iter().map(one).collect_vec();
             if is_object {
                 all.insert(0, ("metadata".into(), YamlNode { line: node.line, value: YamlValue::Map(data) }));
             }

@@ -45,6 +45,7 @@ struct PositionTrackingReader<'t> {
 }
 
 impl Read for PositionTrackingReader<'_> {
+    #[inline]
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let one = buffer.len().min(1);
         let read = self.rest.read(&mut buffer[..one])?;
@@ -82,6 +83,7 @@ impl<'t> JsonTreeVisitor<'_, 't> {
         }
     }
 
+    #[inline]
     fn with_builder<E: Error>(
         &mut self,
         action: impl FnOnce(&mut TreeBuilder<'t>, usize) -> Result<(), ParseError>,

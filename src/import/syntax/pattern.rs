@@ -1,5 +1,6 @@
 //! Glob patterns with `*` as the only wildcard.
 
+use crate::base::Collect;
 use std::str::FromStr;
 
 /// A glob pattern in which `*` matches any text, including slashes.
@@ -15,7 +16,7 @@ impl Pattern {
     pub fn fits(&self, text: &str) -> bool {
         let mut parts = self.0.split('*');
         let Some(mut rest) = parts.next().and_then(|first| text.strip_prefix(first)) else { return false };
-        let mut parts: Vec<&str> = parts.collect();
+        let mut parts = parts.collect_vec();
         let Some(last) = parts.pop() else { return rest.is_empty() };
         for part in parts {
             let Some(at) = rest.find(part) else { return false };

@@ -72,6 +72,7 @@ impl<'a> YamlRef<'a> {
     }
 
     /// Looks up one mapping key, which may contain dots. Returns `None` if it is missing or null.
+    #[inline]
     pub(crate) fn field(self, key: &str) -> Option<YamlRef<'a>> {
         let node = self.node.child(key)?;
         (!node.is_null()).then_some(YamlRef { file_index: self.file_index, node })
@@ -79,7 +80,11 @@ impl<'a> YamlRef<'a> {
 
     /// Looks up a dotted path such as `spec.template.spec`.
     pub(crate) fn get(self, path: &str) -> Option<YamlRef<'a>> {
-        path.split('.').try_fold(self, YamlRef::field)
+        // On such short strings, a byte loop is faster than `str::split`.
+        match path.bytes().position(|byte| byte == b'.') {
+            Some(dot) => self.field(&path[..dot])?.get(&path[dot + 1..]),
+            None => self.field(path),
+        }
     }
 
     /// Iterates over the items of a list. Empty for any other value.

@@ -2,12 +2,12 @@
 //! parsing, because they make up most of a large cluster's dump.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use granit_parser::{ErrorKind, Event, Options, Parser, ScalarStyle, ScanError, StructureStyle, options};
 
 use super::tree::{YamlNode, YamlValue};
-use crate::base::CollectBTreeSet;
+use crate::base::Collect;
 
 /// The maximum nesting depth of a document: three times that of the deepest real file.
 pub const MAX_DEPTH: usize = 100;
@@ -234,6 +234,7 @@ impl<'t> TreeBuilder<'t> {
     }
 
     /// Adds a scalar, as a mapping key or as a value.
+    #[inline]
     pub(crate) fn add_scalar(
         &mut self,
         text: &str,
@@ -379,7 +380,7 @@ impl<'t> TreeBuilder<'t> {
             }
         }
         if !merged.is_empty() {
-            let mut present: BTreeSet<Box<str>> = kept.iter().map(|(key, _)| key.clone()).collect_set();
+            let mut present = kept.iter().map(|(key, _)| key.clone()).collect_set();
             kept.extend(merged.into_iter().filter(|(key, _)| present.insert(key.clone())));
         }
         kept

@@ -1,6 +1,7 @@
 //! Checks that the paths given to `--keep` exist.
 
 use super::Question;
+use crate::base::Collect;
 use crate::config::printed::printed_key;
 use crate::config::{Table, ValueKind, nearest};
 use crate::prove::remedies::change::WORKLOAD_SETTINGS;
@@ -28,7 +29,7 @@ impl Question {
             let path = crate::config::escaped(path);
             format!("error: `--keep {path}`: the scenario has no such key\n  help: {help}")
         };
-        unknown.map(message).collect()
+        unknown.map(message).collect_vec()
     }
 }
 

@@ -11,7 +11,7 @@ mod result;
 mod search;
 mod trials;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 pub use faults::WithFaults;
 pub use result::{Advice, Came, Fix, Needed, Remains};
@@ -21,7 +21,7 @@ use super::findings::ProblemSubject;
 use super::remedies::{Cause, Change};
 use super::review::{self, AssumptionReview, ProgressAndCancellation};
 use super::stored::batch::{BatchRunner, Failed, Work, catch_run_failure};
-use crate::base::CollectBTreeSet;
+use crate::base::Collect;
 use crate::scenario::assumed::AssumptionTopic;
 use crate::scenario::{self, ObjectName, Scenario, Severity};
 use crate::sim;
@@ -80,12 +80,12 @@ pub fn advise(plan: &Scenario, asked: &Question, work: &mut Work<'_>) -> Result<
     let cost = search.trial_runner.weighted_events_per_run();
     search.fixes_similar_workloads = cost > SHORT_RUN;
     search.seeds =
-        (1..=(MAX_INITIAL_SEEDS * SHORT_RUN / cost).min(MAX_INITIAL_SEEDS).min(asked.seeds).max(1)).collect();
+        (1..=(MAX_INITIAL_SEEDS * SHORT_RUN / cost).min(MAX_INITIAL_SEEDS).min(asked.seeds).max(1)).collect_vec();
     if search.seeds.len() > 1 {
         unchanged = search.simulate_unchanged()?;
     }
     let affordable = asked.events.map_or(asked.seeds, |most| (most / cost).max(MIN_FIX_CONFIRMATION_SEEDS));
-    let all: Vec<u64> = (1..=affordable.min(asked.seeds).max(1)).collect();
+    let all = (1..=affordable.min(asked.seeds).max(1)).collect_vec();
     let (mut state, mut confirmed) = search.find_and_confirm_changes(&mut unchanged, &all)?;
     let holds = confirmed.normal_start.failing_seeds.is_empty() && state.unfixed_drain_blockers.is_empty();
     let hardened = (asked.faults > 0 && holds).then(|| search.fix_avoidable_fault_harm(&mut state)).transpose()?;
@@ -201,7 +201,7 @@ impl FixSearch<'_, '_, '_, '_> {
     ) -> Result<(FixConfirmationResults, Vec<u64>), Failed> {
         let mut confirmed =
             FixConfirmationResults { normal_start: state.normal_start.clone(), slow_start: state.slow_start.clone() };
-        let rest: Vec<u64> = all_seeds.iter().copied().filter(|seed| !self.seeds.contains(seed)).collect();
+        let rest = all_seeds.iter().copied().filter(|seed| !self.seeds.contains(seed)).collect_vec();
         let slow_runs = if state.slow_start_plan.is_some() { rest.len() / SLOW_START_SEED_STRIDE } else { 0 };
         self.trial_runner.runner.report_progress("confirming on more seeds", 0, (rest.len() + slow_runs) as u64);
         for seeds in rest.chunks(SEEDS_PER_BATCH).take_while(|_| !self.is_out_of_time()) {
@@ -221,12 +221,12 @@ impl FixSearch<'_, '_, '_, '_> {
                 .failing_seeds
                 .iter()
                 .filter(|(_, all_seeds)| all_seeds.iter().any(|it| it.workload().is_some() && is_new(it)));
-            let new: BTreeSet<u64> =
+            let new =
                 usual_seeds.chain(slow_seeds).map(|(seed, _)| *seed).take(MAX_SEEDS_ADDED_PER_RESUMPTION).collect_set();
             confirmed.normal_start.add(usual);
             confirmed.slow_start.add(slow);
             if stop_at_new_problem && !new.is_empty() && !self.is_out_of_time() {
-                return Ok((confirmed, new.into_iter().collect()));
+                return Ok((confirmed, new.into_iter().collect_vec()));
             }
         }
         Ok((confirmed, Vec::new()))
@@ -237,7 +237,7 @@ impl FixSearch<'_, '_, '_, '_> {
     fn measure_without_each_change(&self, state: &TestedChanges, needed: &mut [Needed]) -> Result<(), Failed> {
         let changes = search::effective_changes(&state.steps);
         let mut without: BTreeMap<String, Came> = BTreeMap::new();
-        let keys: BTreeSet<&str> = changes.iter().map(|change| change.setting.key).collect_set();
+        let keys = changes.iter().map(|change| change.setting.key).collect_set();
         for key in keys.into_iter().take_while(|_| !self.is_out_of_time()) {
             let mut steps: Vec<RemedyStep> = state.steps.clone();
             steps.iter_mut().for_each(|step| step.changes.retain(|change| change.setting.key != key));
@@ -267,7 +267,7 @@ impl FixSearch<'_, '_, '_, '_> {
         }) else {
             return Ok(Vec::new());
         };
-        let worse = worse.without_eviction_blockers(&state.unfixed_drain_blockers.keys().copied().collect());
+        let worse = worse.without_eviction_blockers(&state.unfixed_drain_blockers.keys().copied().collect_set());
         let [tried] = none_if_never_healthy(self.trial_runner.run_scenarios_on_seeds([(&worse, &self.seeds[..])]))?
             .unwrap_or_default();
         let is_cut = |cause: &Cause| matches!(cause, Cause::CutConnections | Cause::IgnoresSigterm);
@@ -275,6 +275,8 @@ impl FixSearch<'_, '_, '_, '_> {
             .problems
             .values()
             .filter(|it| it.causes.iter().any(is_cut) && !state.problems.contains_key(&it.subject));
-        Ok(cut.filter_map(|problem| Some(worse.workload_object_name(problem.subject.workload()?).clone())).collect())
+        Ok(cut
+            .filter_map(|problem| Some(worse.workload_object_name(problem.subject.workload()?).clone()))
+            .collect_vec())
     }
 }

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::base::Collect;
 use crate::prove::findings::{Problem, ProblemSubject};
 use crate::prove::remedies::ScenarioIndex;
 use crate::scenario::Severity;
@@ -48,7 +49,7 @@ pub(super) fn problems_inferred_from_peers(
                 observed_in,
             })
     };
-    plan.spec.apps.ids().filter_map(presume).collect()
+    plan.spec.apps.ids().filter_map(presume).collect_vec()
 }
 
 #[cfg(test)]

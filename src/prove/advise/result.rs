@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::FixConfirmationResults;
 use super::search::{self, FixSearch, TestedChanges};
 use super::trials::TrialResults;
-use crate::base::{CollectBTreeMap, DynSort};
+use crate::base::{Collect, DynSort};
 use crate::prove::findings::{self, Problem, ProblemSubject};
 use crate::prove::remedies::{self, Change, ScenarioIndex};
 use crate::prove::stored::batch::Failed;
@@ -229,8 +229,8 @@ impl FixSearch<'_, '_, '_, '_> {
             with_faults: None,
             changes,
             fixes,
-            remains: findings.iter().map(Remains::from_finding).chain(at_limit).collect(),
-            findings: findings.into_iter().filter(|_| after.failing > 0).collect(),
+            remains: findings.iter().map(Remains::from_finding).chain(at_limit).collect_vec(),
+            findings: findings.into_iter().filter(|_| after.failing > 0).collect_vec(),
             application_changes: Vec::new(),
             out_of_time: self.is_out_of_time(),
             places: BTreeMap::new(),
@@ -245,12 +245,12 @@ impl FixSearch<'_, '_, '_, '_> {
         unchanged: &TestedChanges,
         state: &TestedChanges,
     ) -> (Vec<Fix>, Vec<Needed>) {
-        let mut changes: BTreeMap<String, &Change> =
+        let mut changes =
             search::effective_changes(&state.steps).into_iter().map(|change| (change.path(), change)).collect_map();
         let mut paths: BTreeMap<&ProblemSubject, Vec<String>> = BTreeMap::new();
         for step in &state.steps {
             let known = paths.entry(&step.subject).or_default();
-            let new: Vec<String> = step.changes.iter().map(Change::path).filter(|it| !known.contains(it)).collect();
+            let new = step.changes.iter().map(Change::path).filter(|it| !known.contains(it)).collect_vec();
             known.extend(new);
         }
         let fix = |(subject, paths): (&ProblemSubject, Vec<String>)| {
@@ -267,10 +267,10 @@ impl FixSearch<'_, '_, '_, '_> {
             let finding = Finding { fix, problem: problem.unwrap_or_else(|| finding.problem.clone()), ..finding };
             Some(Fix { finding, paths, only_with_slow_start, observed_in })
         };
-        let mut fixes: Vec<Fix> = paths.into_iter().filter_map(fix).collect();
+        let mut fixes = paths.into_iter().filter_map(fix).collect_vec();
         fixes.dyn_sort_by_key(|fix| (fix.only_with_slow_start, findings::sort_key(&fix.finding)));
         let in_order = fixes.iter().flat_map(|fix| &fix.paths).filter_map(|path| changes.remove(path));
-        let changes = in_order.map(advised_change).collect();
+        let changes = in_order.map(advised_change).collect_vec();
         (fixes, changes)
     }
 
@@ -302,7 +302,7 @@ impl FixSearch<'_, '_, '_, '_> {
             };
             Finding { fix, ..finding_with_location(index, original_scenario, problem) }
         };
-        let mut findings: Vec<Finding> = blockers.chain(others).map(describe).collect();
+        let mut findings = blockers.chain(others).map(describe).collect_vec();
         findings.dyn_sort_by_key(findings::sort_key);
         findings
     }

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::peers::{self, ProblemInferredFromPeer};
 use super::trials::{TrialResults, TrialRunner, none_if_never_healthy, with_slow_start};
-use crate::base::{CollectBTreeSet, Span};
+use crate::base::{Collect, Span};
 use crate::prove::findings::{Problem, ProblemSubject};
 use crate::prove::remedies::{Change, Remedy, ScenarioIndex, change};
 use crate::prove::stored::batch::Failed;
@@ -54,7 +54,7 @@ pub(super) struct TestedChanges {
 pub(super) fn effective_changes(steps: &[RemedyStep]) -> Vec<&Change> {
     let mut seen = BTreeSet::new();
     let latest_first = steps.iter().flat_map(|step| &step.changes).rev();
-    let mut changes: Vec<&Change> = latest_first.filter(|change| seen.insert(change.path())).collect();
+    let mut changes = latest_first.filter(|change| seen.insert(change.path())).collect_vec();
     changes.reverse();
     changes
 }
@@ -157,7 +157,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         let plan = if blockers.is_empty() {
             plan
         } else {
-            plan.without_eviction_blockers(&blockers.keys().copied().collect())
+            plan.without_eviction_blockers(&blockers.keys().copied().collect_set())
         };
         none_if_never_healthy(self.simulate_candidate(plan, steps, blockers.clone()))
     }
@@ -169,16 +169,16 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         blockers: BTreeMap<AppId, Problem>,
     ) -> Result<TestedChanges, Failed> {
         // Test slow pod start-ups for each changed workload, and for each workload whose start-up time is only assumed.
-        let changed: BTreeSet<AppId> = steps.iter().filter_map(|step| step.subject.workload()).collect_set();
+        let changed = steps.iter().filter_map(|step| step.subject.workload()).collect_set();
         let is_tested = |app: &AppId| changed.contains(app) || self.index.is_start_up_assumed(*app);
         let served = plan.spec.apps.ids().filter(|app| self.index.has_clients(*app));
         let slow_plan = with_slow_start(&plan, served.filter(is_tested));
         let values =
-            effective_changes(&steps).into_iter().map(|change| (change.path(), change.value.clone())).collect();
+            effective_changes(&steps).into_iter().map(|change| (change.path(), change.value.clone())).collect_map();
         let candidate = CandidateFixCacheKey {
             changed_settings: values,
             changed_workloads: changed,
-            drain_blockers: blockers.keys().copied().collect(),
+            drain_blockers: blockers.keys().copied().collect_vec(),
         };
         let CandidateFixResults { normal_start: usual, slow_start: slow } =
             self.simulate_missing_seeds(candidate, &plan, slow_plan.as_ref())?;
@@ -280,7 +280,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
             let values = self.tried_values.entry(change.path()).or_default();
             values.extend(Some(change.value.clone()).filter(|value| !values.contains(value)));
         }
-        let all = || kept.iter().chain(&added).cloned().collect::<Vec<RemedyStep>>();
+        let all = || kept.iter().chain(&added).cloned().collect_vec();
         if let Some(next) = self.evaluate_candidate(all(), &blockers)? {
             return Ok(Some(next));
         }
@@ -391,7 +391,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         let key_of = |step: &RemedyStep| {
             step.changes.first().filter(|_| !step.is_standard_practice).map(|change| change.setting.key)
         };
-        let mut keys: Vec<&str> = state.steps.iter().rev().filter_map(key_of).collect();
+        let mut keys = state.steps.iter().rev().filter_map(key_of).collect_vec();
         let mut seen = BTreeSet::new();
         keys.retain(|key| seen.insert(*key));
         for key in keys {
@@ -399,7 +399,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
                 break;
             }
             self.trial_runner.runner.report_progress("removing changes that do not help", 0, 0);
-            let rest = state.steps.iter().filter(|step| key_of(step) != Some(key)).cloned().collect();
+            let rest = state.steps.iter().filter(|step| key_of(step) != Some(key)).cloned().collect_vec();
             let Some(without) = self.evaluate_candidate(rest, &state.unfixed_drain_blockers)? else { continue };
             let needs = |subject: &ProblemSubject| is_worse(without.problems.get(subject), state.problems.get(subject));
             let is_needed_by_any = without.problems.keys().any(needs);

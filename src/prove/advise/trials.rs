@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::Came;
+use crate::base::Collect;
 use crate::engine::Dist;
 use crate::prove::findings::{Problem, ProblemSubject, diagnose};
 use crate::prove::remedies::{Change, ScenarioIndex};
@@ -41,7 +42,7 @@ impl TrialResults {
         let mut tried = TrialResults { totals: came, ..TrialResults::default() };
         tried.add_problems(diagnose(index, outcome).into_iter().filter(|problem| !problem.accepted));
         if outcome.verdict != Verdict::Holds {
-            tried.failing_seeds.push((seed, tried.problems.keys().cloned().collect()));
+            tried.failing_seeds.push((seed, tried.problems.keys().cloned().collect_set()));
         }
         tried
     }
@@ -109,7 +110,7 @@ impl<'p, 'c, 'a, 'w> TrialRunner<'p, 'c, 'a, 'w> {
         if changes.is_empty() {
             return Some(self.scenario.clone());
         }
-        let sets: Vec<String> = changes.iter().map(|change| format!("{}={}", change.path(), change.value)).collect();
+        let sets = changes.iter().map(|change| format!("{}={}", change.path(), change.value)).collect_vec();
         scenario::parse_with(&self.scenario.name, &self.scenario_toml, (&sets, None), &self.scenario.own).ok()
     }
 
@@ -129,7 +130,7 @@ impl<'p, 'c, 'a, 'w> TrialRunner<'p, 'c, 'a, 'w> {
     ) -> Result<[TrialResults; N], Failed> {
         let stop = self.runner.stop_flag();
         let indexes = plans.map(|(plan, _)| ScenarioIndex::new(plan));
-        let runs: Vec<(usize, u64)> = (0..N).flat_map(|at| plans[at].1.iter().map(move |seed| (at, *seed))).collect();
+        let runs = (0..N).flat_map(|at| plans[at].1.iter().map(move |seed| (at, *seed))).collect_vec();
         let one = |&(at, seed): &(usize, u64)| {
             // Check for cancellation here, because a short run can end before it checks the flag itself.
             if stop.load(Ordering::Relaxed) {

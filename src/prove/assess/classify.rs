@@ -14,7 +14,7 @@ use super::control::{ControlRunSample, ControlRunSpec, ControlRuns, InjectedFaul
 use super::cost::{Cost, harm_limit_with_tolerance, to_nanos};
 use super::unavoidable::{self, FailoverReplay};
 use super::violations::{Measure, ViolatingRun, Violation, ViolationClass};
-use crate::base::{CollectBTreeSet, DynSort, Span};
+use crate::base::{Collect, DynSort, Span};
 use crate::config::{Value, ValueKind};
 use crate::fault::Target;
 use crate::observe::failovers::{ControlPlaneFailover, ControlPlaneFailoverKind};
@@ -348,7 +348,7 @@ impl HarmClassifier {
             let replayed = compared.filter(|compared| !compared.failovers.is_empty());
             let example = ViolatingRun {
                 seed: run.outcome.seed,
-                faults: run.faults.iter().map(|(fault, _)| fault.keys(spec)).collect(),
+                faults: run.faults.iter().map(|(fault, _)| fault.keys(spec)).collect_vec(),
                 at_ns: run.faults.first().map_or(0, |(_, at)| at.nanos()),
                 invariant: excess.invariant.clone(),
                 measure: excess.measure,
@@ -367,9 +367,9 @@ impl HarmClassifier {
         let lost_quorum = excesses.iter().find(|excess| excess.invariant == laws::ETCD_QUORUM);
         match (class, lost_quorum) {
             (ViolationClass::Flaw, Some(cause)) => vec![violation(cause)],
-            (ViolationClass::Flaw, None) => excesses.iter().map(violation).collect(),
+            (ViolationClass::Flaw, None) => excesses.iter().map(violation).collect_vec(),
             (ViolationClass::Unavoidable | ViolationClass::Provider, _) => {
-                excesses.iter().map(violation).max_by_key(|it| it.example.severity_key()).into_iter().collect()
+                excesses.iter().map(violation).max_by_key(|it| it.example.severity_key()).into_iter().collect_vec()
             }
         }
     }
@@ -386,15 +386,15 @@ fn accepted_outages_and_errors(plan: &Scenario) -> BTreeSet<(AppId, Severity)> {
 fn control_runs_to_replay<'s>(sample: &'s ControlRunSample, excess: &HarmBeyondControlRuns) -> Vec<&'s ControlRunSpec> {
     let at_risk = HarmBeyondControlRuns { measure: Measure::TimeAtRisk, ..excess.clone() };
     let is_harmless = at_risk.worst_value_in_control_runs(&sample.worst).is_zero();
-    let mut runs: Vec<_> = sample
+    let mut runs = sample
         .runs
         .iter()
         .filter(|run| is_harmless || !at_risk.worst_value_in_control_runs(&run.harm).is_zero())
-        .collect();
+        .collect_vec();
     runs.dyn_sort_by_key(|run| {
         Reverse((excess.worst_value_in_control_runs(&run.harm), at_risk.worst_value_in_control_runs(&run.harm)))
     });
-    runs.into_iter().take(MAX_REPLAYED_CONTROL_RUNS).map(|run| &run.parameters).collect()
+    runs.into_iter().take(MAX_REPLAYED_CONTROL_RUNS).map(|run| &run.parameters).collect_vec()
 }
 
 /// The invariants that the scenario's `[objective.faults.N]` table for this number of faults sets a limit for.

@@ -4,14 +4,14 @@
 //! every equivalent target, because the upgrade plan does not control pod placement. The worst of them is the limit for
 //! the run under test.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use super::cost::{Cost, to_nanos};
 use super::outage;
 use super::unavoidable::FailoverReplay;
-use crate::base::{CollectBTreeSet, Span, Time, Version};
+use crate::base::{Collect, Span, Time, Version};
 use crate::fault::{FaultSpec, Target, Trigger};
 use crate::prove::explore::placement::Aimed;
 use crate::scenario::{Chosen, Scenario};
@@ -117,7 +117,7 @@ impl ControlRuns {
         let plane = &plan.spec.control_plane;
         let mut versions = vec![plane.from, plane.to];
         versions.dedup();
-        let clusters = versions.into_iter().map(|version| ClusterWithoutUpgrade::new(plan, version)).collect();
+        let clusters = versions.into_iter().map(|version| ClusterWithoutUpgrade::new(plan, version)).collect_vec();
         ControlRuns { clusters, standard_run_cache: Mutex::default(), additional_run_cache: Mutex::default() }
     }
 
@@ -132,10 +132,10 @@ impl ControlRuns {
         faults: &[InjectedFault<'_>],
         stop: &AtomicBool,
     ) -> Result<Arc<ControlRunSample>, InternalError> {
-        let alike: Vec<Vec<Target>> = faults
+        let alike = faults
             .iter()
             .map(|(fault, _)| Aimed::equivalent_targets(fault.kind, fault.target, self.cluster_spec()))
-            .collect();
+            .collect_vec();
         let key = match faults {
             [(fault, _)] => Some(format!("{} {:?}", fault.kind.entry.name, alike[0][0])),
             _ => None,
@@ -150,7 +150,7 @@ impl ControlRuns {
                 let target = |(fault, all): (usize, &Vec<Target>)| all[(index * (fault + 1) + fault) % all.len()];
                 // The seed decides pod placement, so it changes only after every target has been hit.
                 let seed = (index / targets) as u64 + 1;
-                let targets = alike.iter().enumerate().map(target).collect();
+                let targets = alike.iter().enumerate().map(target).collect_vec();
                 let trial =
                     ControlRunSpec { cluster_index: cluster, seed, injection_delay_steps: index as u64, targets };
                 self.simulate_control_run(trial, faults, None, stop)?
@@ -168,7 +168,7 @@ impl ControlRuns {
             cluster_index: 0,
             seed,
             injection_delay_steps: 0,
-            targets: faults.iter().map(|(fault, _)| fault.target).collect(),
+            targets: faults.iter().map(|(fault, _)| fault.target).collect_vec(),
         }
     }
 
@@ -192,7 +192,7 @@ impl ControlRuns {
                 true => Target::HostOf { app, ordinal: ordinal % replicas },
                 false => fault.target,
             };
-            let targets = (first..).zip(faults).map(target).collect();
+            let targets = (first..).zip(faults).map(target).collect_vec();
             ControlRunSpec {
                 cluster_index: self.clusters.len() - 1,
                 seed: 1,
@@ -200,7 +200,7 @@ impl ControlRuns {
                 targets,
             }
         };
-        (0..replicas.min(MAX_CONTROL_RUN_NODES_PER_WORKLOAD)).map(trial).collect()
+        (0..replicas.min(MAX_CONTROL_RUN_NODES_PER_WORKLOAD)).map(trial).collect_vec()
     }
 
     /// Simulates a control run (same faults, no upgrade) beyond the standard set. `None` if the cluster cannot become
@@ -254,7 +254,7 @@ impl ControlRuns {
         // A leader failover or API reconnection is temporary, so replaying one never excuses permanent harm.
         let lasts = run.is_exposed() && replay.is_none();
         let outcome = run.with_totals_only().complete(&plan, Watch::default())?.outcome;
-        let laws: BTreeSet<String> = outcome.reasons.into_iter().map(|reason| reason.law).collect_set();
+        let laws = outcome.reasons.into_iter().map(|reason| reason.law).collect_set();
         let cost = Cost { exposed: to_nanos(outcome.requests.exposed_s), lasts, laws };
         Ok(Some(ControlRunResult {
             parameters,

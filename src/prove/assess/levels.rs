@@ -3,6 +3,7 @@
 use serde::Serialize;
 
 use super::risk::Risk;
+use crate::base::Collect;
 use crate::prove::report::{Method, Proof, Stage, count_phrase};
 use crate::sim::outcome::Verdict;
 
@@ -29,11 +30,11 @@ pub struct Level {
 pub(in crate::prove) fn verdicts_by_fault_count(proof: &Proof) -> Vec<Level> {
     (0..=proof.scope.faults.max(MAX_ALWAYS_LISTED_FAULT_COUNT))
         .map(|faults| verdict_for_fault_count(proof, faults))
-        .collect()
+        .collect_vec()
 }
 
 fn verdict_for_fault_count(proof: &Proof, faults: u32) -> Level {
-    let stages: Vec<&Stage> = proof.stages.iter().filter(|stage| stage.faults == faults).collect();
+    let stages = proof.stages.iter().filter(|stage| stage.faults == faults).collect_vec();
     let is_reduced = |stage: &&Stage| match stage.firsts {
         Some(_) => !proof.scope.every_placement,
         None => stage.every > 1 || stage.alike.is_some_and(|alike| alike.left_out > 0),

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 pub use super::violations::Measure;
 use super::violations::{RiskPlotPoint, ViolatingRun, ViolationClass, ViolationGroup, ViolationKey, Violations};
-use crate::base::{CollectBTreeMap, DynSort, Span, Time};
+use crate::base::{Collect, DynSort, Span, Time};
 use crate::observe::laws;
 use crate::prove::explore::windows::{FaultStratum, StratumSample, VulnerableWindows};
 use crate::prove::probability;
@@ -216,7 +216,7 @@ impl StoredRisk {
             window_s: risk.window_s.map(rounded),
             harm_s: rounded(risk.worst.harm_s),
         };
-        risks.iter().map(stored).collect()
+        risks.iter().map(stored).collect_vec()
     }
 }
 
@@ -250,7 +250,7 @@ impl Risks {
             let list =
                 if groups[0].key.class == ViolationClass::Flaw { &mut risks.flaws } else { &mut risks.residual_risks };
             let needs_sampling = enumerated.group(&groups[0].key).is_none();
-            list.push(Risk { needs_sampling, ..Risk::new(id, groups[0], groups.iter().map(trigger).collect()) });
+            list.push(Risk { needs_sampling, ..Risk::new(id, groups[0], groups.iter().map(trigger).collect_vec()) });
         }
         let Some(windows) = windows else { return risks };
         for (stratum, sampled) in &windows.strata {
@@ -275,8 +275,7 @@ impl Risks {
 
     /// Adds the locations of the harmed workloads. `original_scenario` is the scenario as it was read.
     pub(in crate::prove) fn add_workload_locations(&mut self, original_scenario: &Scenario) {
-        let apps: BTreeMap<&String, _> =
-            original_scenario.spec.apps.entries().map(|(id, app)| (&app.name, id)).collect_map();
+        let apps = original_scenario.spec.apps.entries().map(|(id, app)| (&app.name, id)).collect_map();
         for risk in self.flaws.iter_mut().chain(&mut self.residual_risks) {
             risk.location = risk
                 .worst
@@ -375,7 +374,7 @@ impl WorstRun {
         let seconds = |nanos: u64| Span::nanos(nanos).as_secs_f64();
         WorstRun {
             seed: example.seed,
-            faults: example.faults.iter().map(format_fault_keys).collect(),
+            faults: example.faults.iter().map(format_fault_keys).collect_vec(),
             invariant: example.invariant.clone(),
             measure: example.measure,
             workload: example.workload.clone(),
@@ -390,7 +389,7 @@ impl WorstRun {
 
 /// The keys of a `[[fault]]` table on one line.
 pub(in crate::prove) fn format_fault_keys(keys: &FaultKeys) -> String {
-    keys.iter().map(|(key, value)| format!("{key} = {value}")).collect::<Vec<_>>().join(", ")
+    keys.iter().map(|(key, value)| format!("{key} = {value}")).collect_vec().join(", ")
 }
 
 /// Groups the violations by failure mechanism id. Mechanisms with avoidable harm come first. Within each mechanism, the
@@ -400,7 +399,7 @@ pub(in crate::prove) fn group_by_failure_mechanism(violations: &Violations) -> V
     for group in &violations.groups {
         by_id.entry(failure_mechanism_id(&group.key)).or_default().push(group);
     }
-    let mut all: Vec<(String, Vec<&ViolationGroup>)> = by_id.into_iter().collect();
+    let mut all = by_id.into_iter().collect_vec();
     all.iter_mut().for_each(|(_, groups)| groups.dyn_sort_by_key(|group| Reverse(group.worst.severity_key())));
     all.dyn_sort_by_key(|(_, groups)| {
         (groups[0].key.class, groups[0].key.faults, Reverse(groups[0].worst.severity_key()))
@@ -420,7 +419,7 @@ fn failure_mechanism_id(key: &ViolationKey) -> String {
         ViolationClass::Provider => [Some("provider"), None, None],
     };
     let faults = if key.faults > 1 { format!("/{}-faults", key.faults) } else { String::new() };
-    parts.into_iter().flatten().collect::<Vec<_>>().join("/").replace(' ', "") + &faults
+    parts.into_iter().flatten().collect_vec().join("/").replace(' ', "") + &faults
 }
 
 fn flaw_title(key: &ViolationKey, example: &ViolatingRun) -> String {

@@ -4,7 +4,7 @@
 //! clients. A drain is never unavoidable. Each event is replayed at the time and for the duration that it had in the
 //! run under test, but for no longer than a healthy control plane needs, so an API outage is not excused.
 
-use crate::base::{Span, Time};
+use crate::base::{Collect, Span, Time};
 use crate::observe::failovers::{ControlPlaneFailover, ControlPlaneFailoverKind};
 use crate::sim::ScriptedChange;
 use crate::sim::impact::RunClientImpact;
@@ -33,7 +33,7 @@ pub(crate) fn overlapping_failovers(impact: &RunClientImpact, injected_at: Time)
     let overlaps = |handover: &&ControlPlaneFailover| {
         handover.to + FAILOVER_EFFECT_DURATION > injected_at && handover.from < impact.at_risk_until
     };
-    impact.failovers.iter().filter(overlaps).copied().collect()
+    impact.failovers.iter().filter(overlaps).copied().collect_vec()
 }
 
 /// Leader failovers and API reconnections to replay in a control run (same faults, no upgrade), shifted in time.
@@ -59,11 +59,11 @@ impl<'h> FailoverReplay<'h> {
         spec: &Spec,
         failing_control_plane_node: Option<MasterId>,
     ) -> Vec<(Time, ScriptedChange)> {
-        let mut all: Vec<_> = self
+        let mut all = self
             .disturbances_for_failover_delays(spec)
             .into_iter()
             .map(|(at, delay)| (at, ScriptedChange::ApplyDisturbance(delay)))
-            .collect();
+            .collect_vec();
         let Some(master) = failing_control_plane_node else { return all };
         // A node that fails while its API server shuts down strands clients that have already missed heartbeats. To
         // reproduce that, the server really restarts, with as many clients as earlier reconnections can have given it.
@@ -107,9 +107,9 @@ impl<'h> FailoverReplay<'h> {
         // Which clients use the affected API server is random, so this run without an upgrade delays writes on every
         // API server.
         let delay = |master, wait| Disturbance::Api(ApiDisturbance::Overload { master, wait });
-        let stalls: Vec<_> = periods(ControlPlaneFailoverKind::ApiReconnection)
+        let stalls = periods(ControlPlaneFailoverKind::ApiReconnection)
             .map(|handover| api_stall_period(handover, spec))
-            .collect();
+            .collect_vec();
         for at in stalls.iter().flat_map(|(from, to)| [*from, *to]) {
             let current = stalls.iter().filter(|(from, to)| (*from..*to).contains(&at));
             let wait = current.map(|(from, to)| to.since(*from)).max().unwrap_or_default();

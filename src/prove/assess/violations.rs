@@ -4,7 +4,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::control::InjectedFault;
-use crate::base::DynSort;
+use crate::base::{Collect, DynSort};
 use crate::fault::Target;
 use crate::observe::laws;
 use crate::prove::stored::tally::FaultKeys;
@@ -126,7 +126,7 @@ pub(crate) struct Violation {
 impl Violation {
     pub(crate) fn new(class: ViolationClass, faults: &[InjectedFault<'_>], example: ViolatingRun) -> Violation {
         let flaw = Some(&example).filter(|_| class == ViolationClass::Flaw);
-        let mut kinds: Vec<&str> = faults.iter().map(|(fault, _)| fault.kind.entry.name).collect();
+        let mut kinds = faults.iter().map(|(fault, _)| fault.kind.entry.name).collect_vec();
         kinds.dyn_sort();
         let key = ViolationKey {
             class,

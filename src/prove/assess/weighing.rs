@@ -7,7 +7,7 @@
 
 use serde::Serialize;
 
-use crate::base::Span;
+use crate::base::{Collect, Span};
 use crate::prove::report::Stage;
 use crate::statistics::sequential::{Count, confidence_sequence};
 
@@ -62,7 +62,7 @@ pub(in crate::prove) fn failure_probability(
         })
     };
     let part = |faults| Part { faults, chance: poisson_pmf(mean, faults), fails: fails(faults) };
-    let parts: Vec<Part> = (0..=faults).map(part).collect();
+    let parts = (0..=faults).map(part).collect_vec();
     let more = (1.0 - parts.iter().map(|part| part.chance).sum::<f64>()).max(0.0);
     let sum = |end: usize| parts.iter().map(|part| part.chance * part.fails[end]).sum::<f64>();
     let fails = [sum(0), (sum(1) + more).min(1.0)];

@@ -1,8 +1,9 @@
 //! Static checks of cluster DNS, cached pod addresses and announced Service addresses.
 
 use super::{MessagesWithFixes, check_workloads_with_clients};
+use crate::base::Collect;
 use crate::prove::remedies::{Cause, ScenarioIndex};
-use crate::world::ids::{AppId, GroupId};
+use crate::world::ids::GroupId;
 use crate::world::spec::{AnnouncerElection, ClientAddressing, UDP_CONNTRACK_TIMEOUT};
 
 pub(super) fn check_no_lameduck(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
@@ -27,7 +28,7 @@ pub(super) fn check_stale_dns_conntrack(index: &ScenarioIndex<'_>) -> MessagesWi
         }
         ClientAddressing::Cached(_) => None,
     };
-    let queried: Vec<AppId> = network.addressing.iter().filter_map(with_entries).collect();
+    let queried = network.addressing.iter().filter_map(with_entries).collect_vec();
     check_workloads_with_clients(index, Cause::StaleDnsConntrack, |id, app| {
         let lameduck = network.lameduck_duration(id);
         let probe = app.readiness.filter(|_| network.is_unready_in_lameduck(id));

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::sweep::Point;
-use crate::base::DynSort;
+use crate::base::{Collect, DynSort};
 use crate::prove::assess::cost::to_nanos;
 use crate::sim::Outcome;
 use crate::sim::outcome::{FiredFault, LIMIT, UpgradeResult, Verdict};
@@ -102,11 +102,11 @@ impl Drawn {
     pub fn of(outcome: &Outcome) -> Drawn {
         let (refuted, ending) = (outcome.verdict == Verdict::Refuted, Ending::from_outcome(outcome));
         let reasons = outcome.reasons.iter().filter(|reason| refuted && reason.law != LIMIT);
-        let mut violated: Vec<String> = reasons.map(|reason| reason.law.clone()).collect();
+        let mut violated = reasons.map(|reason| reason.law.clone()).collect_vec();
         violated.dyn_sort();
         violated.dedup();
         let faults = |keep: fn(&FiredFault) -> bool| {
-            outcome.faults_fired.iter().filter(|fired| keep(fired)).map(|fired| fired.fault.clone()).collect()
+            outcome.faults_fired.iter().filter(|fired| keep(fired)).map(|fired| fired.fault.clone()).collect_vec()
         };
         Drawn {
             refuted,
@@ -120,7 +120,7 @@ impl Drawn {
             margin: outcome.etcd.as_ref().map(|etcd| etcd.min_margin),
             api_gap: to_nanos(outcome.api.longest_gap_s),
             moves: outcome.pods.moves,
-            ready: outcome.pods.min_ready.values().copied().collect(),
+            ready: outcome.pods.min_ready.values().copied().collect_vec(),
             peak_extra_nodes: outcome.peak_extra_nodes,
             node_hours_bits: outcome.cost.extra_node_hours.to_bits(),
             cost_bits: outcome.extra_cost.map(f64::to_bits),

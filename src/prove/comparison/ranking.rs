@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use super::compare::{Pair, Row, VariantRisk};
 use super::drawn::Drawn;
-use crate::base::DynSort;
+use crate::base::{Collect, DynSort};
 use crate::prove::assess::cost::to_nanos;
 use crate::prove::assess::risk::Chance;
 use crate::prove::probability;
@@ -159,8 +159,8 @@ impl Figure {
             RunMetric::Amount(amount) => amount,
         };
         let both = first.runs.iter().zip(&second.runs);
-        let differences: Vec<i64> =
-            both.filter_map(|(one, other)| Some(amount(other)? as i64 - amount(one)? as i64)).collect();
+        let differences =
+            both.filter_map(|(one, other)| Some(amount(other)? as i64 - amount(one)? as i64)).collect_vec();
         let interval = paired::median_interval(&differences, confidence);
         Difference { interval: interval.map(|(low, high)| (low as f64 / 1e9, high as f64 / 1e9)), ..unknown }
     }
@@ -226,7 +226,7 @@ pub(in crate::prove) fn rank_variants(
         }
         if beaten_by.is_none() {
             let excludes_zero = |it: &Difference| it.interval.is_some_and(|(low, high)| low > 0.0 || high < 0.0);
-            let differs = TIE_TRADE_OFF_METRICS.into_iter().map(difference).filter(excludes_zero).collect();
+            let differs = TIE_TRADE_OFF_METRICS.into_iter().map(difference).filter(excludes_zero).collect_vec();
             ranking.ties.push(Tie { name: other.name.clone(), ranked_by, differs });
         }
         ranking.pairs.push(Pair {
@@ -255,7 +255,7 @@ pub(in crate::prove) fn rank_variants(
 fn mark_pareto_front(rows: &mut [Row]) {
     let point =
         |row: &Row| (row.seeds_with_completed_upgrade() > 0).then_some((row.exposed_s.median, row.seconds.median));
-    let points: Vec<(f64, f64)> = rows.iter().filter_map(point).collect();
+    let points = rows.iter().filter_map(point).collect_vec();
     for row in rows {
         let is_beaten = |own: (f64, f64)| points.iter().any(|it| it.0 <= own.0 && it.1 <= own.1 && *it != own);
         row.front = point(row).is_some_and(|own| !is_beaten(own));
@@ -274,5 +274,5 @@ fn discordant_seed_counts(first: &Row, second: &Row, is_success: fn(&Row, &Drawn
 fn pairwise_mcnemar_p_values(rows: &[Row], is_success: fn(&Row, &Drawn) -> bool) -> Vec<f64> {
     let pairs = (0..rows.len()).flat_map(|one| (one + 1..rows.len()).map(move |other| (one, other)));
     let splits = pairs.map(|(one, other)| discordant_seed_counts(&rows[one], &rows[other], is_success));
-    holm::adjusted(&splits.map(|(one, other)| paired::mcnemar(one, other).two_sided()).collect::<Vec<_>>())
+    holm::adjusted(&splits.map(|(one, other)| paired::mcnemar(one, other).two_sided()).collect_vec())
 }

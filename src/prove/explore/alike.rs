@@ -4,11 +4,11 @@
 //! Equivalence is a heuristic, because similar nodes still have independent random timings. A uniform sample of all
 //! injections is therefore run to the end as a cross-check, and the report shows its result.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::instants::Beside;
 use super::placement::Aimed;
-use crate::base::{CollectBTreeSet, Id, IdVec, Name};
+use crate::base::{Collect, Id, IdVec, Name};
 use crate::engine::Draws;
 use crate::fault::{PlanUnit, Target};
 use crate::sim::scene::{Scene, Situation, likeness};
@@ -153,9 +153,9 @@ impl EquivalenceClasses {
         let places = targeted_faults
             .iter()
             .map(|one| (index_or_push(&mut kinds, one.kind.entry.name), index_or_push(&mut targets, one.target)));
-        let targeted_faults = places.collect();
+        let targeted_faults = places.collect_vec();
         let mut draw = Draws::new(seed, 1).at(0, Name::new("a check of alike faults"), 0);
-        let drawn: BTreeSet<u64> = (0..CROSS_CHECK_SAMPLE_SIZE).map(|_| draw.below(expected_injections)).collect_set();
+        let drawn = (0..CROSS_CHECK_SAMPLE_SIZE).map(|_| draw.below(expected_injections)).collect_set();
         EquivalenceClasses {
             injection_coverage,
             workload_classes: likeness(spec),
@@ -165,7 +165,7 @@ impl EquivalenceClasses {
             injection_point_classes: BTreeMap::new(),
             kind_count: kinds.len(),
             injections_per_class: Vec::new(),
-            cross_check_indices: drawn.into_iter().rev().collect(),
+            cross_check_indices: drawn.into_iter().rev().collect_vec(),
             seen_injections: 0,
             expected_injections,
         }
@@ -186,16 +186,15 @@ impl EquivalenceClasses {
         }
         let scene = run.scene(&self.workload_classes);
         let situations = &mut self.target_state_ids;
-        let standing: Vec<u32> = self.targets.iter().map(|target| intern(situations, scene.of(*target))).collect();
+        let standing = self.targets.iter().map(|target| intern(situations, scene.of(*target))).collect_vec();
         let mut all = Vec::new();
         for moment in injection_points {
             let sort = intern(&mut self.injection_point_classes, classify_injection_point(moment, &scene));
-            let changing: Vec<AppId> =
-                moment.adjacent_change.iter().flat_map(|beside| scene.apps_of(&beside.pods)).collect();
+            let changing = moment.adjacent_change.iter().flat_map(|beside| scene.apps_of(&beside.pods)).collect_vec();
             let class = |(target, situation): (&Target, &u32)| {
                 (*situation as usize * 2 + usize::from(targets_any_of(*target, &changing))) * self.kind_count
             };
-            let classes: Vec<usize> = self.targets.iter().zip(&standing).map(class).collect();
+            let classes = self.targets.iter().zip(&standing).map(class).collect_vec();
             self.injections_per_class.resize(self.injection_point_classes.len(), Vec::new());
             let met = &mut self.injections_per_class[sort as usize];
             met.resize(self.target_state_ids.len() * 2 * self.kind_count, 0);

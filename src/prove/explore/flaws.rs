@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
 
+use crate::base::Collect;
 use crate::fault::FaultEntry;
 use crate::observe::harm::Downtime;
 use crate::observe::laws;
@@ -179,7 +180,7 @@ impl FixTester<'_, '_> {
             };
             changes.retain(|old| step.iter().all(|new| new.path() != old.path()));
             changes.extend(step);
-            let set: Vec<String> = changes.iter().map(|change| format!("{}={}", change.path(), change.value)).collect();
+            let set = changes.iter().map(|change| format!("{}={}", change.path(), change.value)).collect_vec();
             let Ok(plan) = scenario::parse_with(&self.scenario.name, &document, (&set, None), &self.scenario.own)
             else {
                 break;
@@ -271,5 +272,5 @@ pub(crate) fn diagnose_flaws(
     let all = catch_run_failure(search::ENUMERATED_SEED, Vec::new, || {
         diagnose_each_flaw(plan, request, &proof.risks.flaws, Some(stop))
     })?;
-    Ok(all.into_iter().flatten().collect())
+    Ok(all.into_iter().flatten().collect_vec())
 }

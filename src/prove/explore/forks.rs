@@ -7,7 +7,7 @@ use super::alike::{EquivalenceClasses, InjectionPoint, InjectionSelection, Reach
 use super::fault_order::FaultKindPass;
 use super::instants::{INJECTION_OFFSET_FROM_CHANGE, Instants};
 use super::placement::Aimed;
-use crate::base::{Span, Time};
+use crate::base::{Collect, Span, Time};
 use crate::fault::{FaultSpec, Trigger};
 use crate::observe::failovers::ControlPlaneFailoverKind;
 use crate::prove::assess::classify::HarmClassifier;
@@ -70,7 +70,7 @@ impl<'a> SingleFaultContext<'a> {
                 catch_run_failure(seed, Vec::new, || Calm::record_fault_free_run(plan, seed, grain, watch))?,
             ),
         };
-        let faults = targeted_faults.iter().map(|one| one.when(Trigger::At(Time::ZERO))).collect();
+        let faults = targeted_faults.iter().map(|one| one.when(Trigger::At(Time::ZERO))).collect_vec();
         Ok(SingleFaultContext {
             scenario: plan,
             classifier,
@@ -97,14 +97,17 @@ impl<'a> SingleFaultContext<'a> {
 fn failover_and_drain_periods(outcome: &Outcome) -> Vec<(&'static str, Vec<(Time, Time)>)> {
     let handovers = |kind| {
         let all = outcome.impact.failovers.iter().filter(|handover| handover.kind == kind);
-        all.map(|handover| (handover.from, handover.to)).collect()
+        all.map(|handover| (handover.from, handover.to)).collect_vec()
     };
     let time = |seconds| Time::from_nanos(to_nanos(seconds));
     let drains = outcome.upgrade.steps.iter().filter(|step| step.phase == StepPhase::Draining.name());
     vec![
         ("API server restarts", handovers(ControlPlaneFailoverKind::ApiReconnection)),
         ("leader failovers", handovers(ControlPlaneFailoverKind::LeaderFailover)),
-        ("drains", drains.map(|step| (time(step.start_s), time(step.end_s.unwrap_or(outcome.sim_seconds)))).collect()),
+        (
+            "drains",
+            drains.map(|step| (time(step.start_s), time(step.end_s.unwrap_or(outcome.sim_seconds)))).collect_vec(),
+        ),
     ]
 }
 
@@ -200,8 +203,8 @@ impl<'a> ForkGenerator<'a> {
         let changes = context.injection_points.changes.iter().enumerate();
         let due = changes
             .map(|(place, at)| ((*at, at_start), vec![PendingInjectionPoint::LeaderOrEndpointChange(place)]))
-            .collect();
-        let taken = context.targeted_faults.iter().map(|aimed| fault_pass.includes(aimed.kind)).collect();
+            .collect_map();
+        let taken = context.targeted_faults.iter().map(|aimed| fault_pass.includes(aimed.kind)).collect_vec();
         Ok(ForkGenerator {
             context,
             classes,

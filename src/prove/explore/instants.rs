@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::{Span, Time};
+use crate::base::{Collect, Span, Time};
 use crate::observe::trace::Trace;
 use crate::sim::Outcome;
 use crate::world::ids::PodId;
@@ -54,7 +54,7 @@ impl Instants {
         let to = ends.max().unwrap_or(from).max(from);
         let during = (Time::from_nanos(from), Time::from_nanos(to));
         let (changes, beside) = injection_points_near_changes(trace, during).into_iter().unzip();
-        Instants { offsets: offsets.collect(), changes, beside, during }
+        Instants { offsets: offsets.collect_vec(), changes, beside, during }
     }
 
     /// The number of injection points.

@@ -10,7 +10,7 @@ use std::sync::atomic::AtomicBool;
 use super::alike::{EquivalenceClasses, InjectionPoint, InjectionSelection, Reach};
 use super::placement::Aimed;
 use super::singles::simulate_fork;
-use crate::base::{Name, Time};
+use crate::base::{Collect, Name, Time};
 use crate::engine::Draws;
 use crate::fault::{FaultSpec, Trigger};
 use crate::prove::assess::classify::HarmClassifier;
@@ -97,7 +97,7 @@ pub(in crate::prove) fn enumerate_fault_pairs(
                 complete = false;
                 break;
             }
-            let batch: Vec<FirstFaultOfPair> = waiting.1.drain(..FIRST_FAULTS_PER_BATCH.min(waiting.1.len())).collect();
+            let batch = waiting.1.drain(..FIRST_FAULTS_PER_BATCH.min(waiting.1.len())).collect_vec();
             firsts += batch.len() as u64;
             runner.report_progress(progress::FAULT_PAIRS_STAGE, sum.so_far().runs, 0);
             let copies = &waiting.0;
@@ -141,7 +141,7 @@ fn faults_to_inject(classes: &mut EquivalenceClasses, run: &Simulation, started_
         &[InjectionPoint { started_phase: Some(started_phase), position_in_phase: 0, adjacent_change: None }],
     );
     let lots = lots.into_iter().flatten().enumerate();
-    lots.filter(|(_, lot)| *lot != InjectionSelection::Skipped).map(|(place, _)| place).collect()
+    lots.filter(|(_, lot)| *lot != InjectionSelection::Skipped).map(|(place, _)| place).collect_vec()
 }
 
 fn phase_trigger(started_phase: &Begun) -> Option<Trigger> {

@@ -1,5 +1,6 @@
 //! The combinations of fault kind and target that a proof injects.
 
+use crate::base::Collect;
 use crate::fault::{FaultEntry, FaultSpec, Target, Trigger};
 use crate::world::ids::PoolId;
 use crate::world::spec::{Place, Spec};
@@ -20,7 +21,7 @@ impl Aimed {
             let kind = *kind;
             Target::all(kind.aim, spec).into_iter().map(move |target| Aimed { kind, target })
         };
-        kinds.iter().flat_map(at).collect()
+        kinds.iter().flat_map(at).collect_vec()
     }
 
     /// Every combination of kind and target, except for nodes that only run the simulated clients. A fault there says
@@ -34,7 +35,7 @@ impl Aimed {
             Target::Machine { pool, .. } | Target::Group(Some(pool)) => measures(pool),
             _ => false,
         };
-        Aimed::all(kinds, spec).into_iter().filter(|aimed| !is_instrument(aimed)).collect()
+        Aimed::all(kinds, spec).into_iter().filter(|aimed| !is_instrument(aimed)).collect_vec()
     }
 
     /// The targets equivalent to `target` for this kind: any worker, any pod of the same workload, or any control-plane
@@ -45,8 +46,8 @@ impl Aimed {
             (Target::Pod { app, .. }, Target::Pod { app: other, .. }) => app == other,
             _ => target == other,
         };
-        let all: Vec<Target> = Aimed::excluding_client_nodes(&[kind], spec).iter().map(|aimed| aimed.target).collect();
-        let alike: Vec<Target> = all.into_iter().filter(|other| same(*other)).collect();
+        let all = Aimed::excluding_client_nodes(&[kind], spec).iter().map(|aimed| aimed.target).collect_vec();
+        let alike = all.into_iter().filter(|other| same(*other)).collect_vec();
         if alike.is_empty() { vec![target] } else { alike }
     }
 

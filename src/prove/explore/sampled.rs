@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::placement::Aimed;
-use crate::base::{DynSort, Name, Time};
+use crate::base::{Collect, DynSort, Name, Time};
 use crate::engine::Draws;
 use crate::fault::{FaultSpec, Trigger};
 use crate::prove::assess::classify::HarmClassifier;
@@ -74,7 +74,7 @@ impl SeedSampler {
             let to = (from - 1 + from.clamp(SEEDS_IN_FIRST_BATCH, SEEDS_PER_BATCH)).min(most);
             let before = self.run_counts;
             let tally = runner.run_or_load_batch(&format!("sampled-{faults}/{from}"), to + 1 - from, |runner| {
-                let batch: Vec<u64> = (from..=to).collect();
+                let batch = (from..=to).collect_vec();
                 let (earliest, latest) = options.injection_period;
                 let drawn = |seed: &u64| {
                     options.runner.run(*seed, &sample_faults(*seed, faults, options.targets_by_kind, earliest, latest))
@@ -156,14 +156,14 @@ impl FaultedRunSimulator<'_> {
         if stop.load(Ordering::Relaxed) {
             return Err(Failed::Stopped);
         }
-        let keys = || faults.iter().map(|(fault, _)| fault.keys(&plan.spec)).collect();
+        let keys = || faults.iter().map(|(fault, _)| fault.keys(&plan.spec)).collect_vec();
         catch_run_failure(seed, keys, || {
             let mut run = Simulation::new(plan, seed, false)?;
             for (fault, at) in faults {
                 run.add_fault(fault.clone(), Some(*at));
             }
             let finished = run.with_totals_only().complete(plan, Watch { stop: Some(stop), ..Watch::default() })?;
-            let faults: Vec<(&FaultSpec, Time)> = faults.iter().map(|(fault, at)| (fault, *at)).collect();
+            let faults = faults.iter().map(|(fault, at)| (fault, *at)).collect_vec();
             match classifier {
                 Some(classifier) => {
                     Seen::from_classified_outcome(finished.outcome, &faults, classifier, &plan.spec, stop)
@@ -186,7 +186,7 @@ fn sample_faults(seed: u64, faults: u32, kinds: &[Vec<Aimed>], from: Time, to: T
         let at = Time::from_nanos((first + draw.below(moments)) * 1_000_000);
         Some((aimed.when(Trigger::At(at)), at))
     };
-    let mut all: Vec<(FaultSpec, Time)> = (0..faults).filter_map(one).collect();
+    let mut all = (0..faults).filter_map(one).collect_vec();
     all.dyn_sort_by_key(|(_, at)| *at);
     all
 }

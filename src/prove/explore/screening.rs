@@ -5,8 +5,9 @@
 
 use super::alike::Reach;
 use super::fault_order::FaultKindPass;
-use super::forks::{ForkGenerator, ForkInjection, PausedRunFork, SingleFaultContext, WHOLE};
+use super::forks::{ForkGenerator, PausedRunFork, SingleFaultContext, WHOLE};
 use super::singles::{self, Alike, INJECTIONS_PER_BATCH, Singles};
+use crate::base::Collect;
 use crate::prove::progress;
 use crate::prove::stored::batch::{BatchRunner, Failed, none_if_timed_out};
 use crate::prove::stored::tally::{Sum, Tally};
@@ -76,7 +77,7 @@ fn run_single_fault_sample(
     let stride = counter.representative_count.div_ceil(runs).max(1);
     let (mut forks, mut number) = (generator(stride)?, 0);
     while let Some(batch) = forks.next_batch(INJECTIONS_PER_BATCH, runner.stop_flag())? {
-        let sample: Vec<ForkInjection<'_>> = batch.iter().flat_map(PausedRunFork::representative_injections).collect();
+        let sample = batch.iter().flat_map(PausedRunFork::representative_injections).collect_vec();
         totals.add_tally(&singles::run_injection_batch(
             SCREENING_BATCH_PREFIX,
             number,

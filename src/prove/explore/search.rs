@@ -1,6 +1,5 @@
 //! The stages of a proof, and the verdict that they lead to.
 
-use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
 
 use super::alike::{Manner, Reach};
@@ -12,7 +11,7 @@ use super::shortcuts::{EARLY_STOP_BATCH_PREFIX, FULL_RUN_BATCH_PREFIX, REPRESENT
 use super::summary::{proof_scope, summary_sentence, unfired_fault_hints};
 use super::windows::{self, VulnerableWindows};
 use super::{pairs, singles};
-use crate::base::{CollectBTreeSet, Time};
+use crate::base::{Collect, Time};
 use crate::engine::fingerprint;
 use crate::fault::{FaultEntry, FaultSet};
 use crate::observe::laws;
@@ -221,7 +220,7 @@ pub(in crate::prove) fn search_for_violation(
         let classifier = HarmClassifier::new(&held, faults);
         (held, classifier)
     };
-    let levels = (1..=request.faults).map(level).collect();
+    let levels = (1..=request.faults).map(level).collect_vec();
     let runner = BatchRunner::new(work)?.with_shard(search_mode.part);
     let mut search = ProofSearch {
         plan,
@@ -374,7 +373,7 @@ impl ProofSearch<'_, '_, '_> {
     /// Injects pairs of faults. Only the core fault kinds are used, because they are few enough to enumerate.
     fn inject_fault_pairs(&mut self) -> Result<(), Failed> {
         let core = |kind: &&'static FaultEntry| kind.set == FaultSet::Core;
-        let kinds: Vec<&'static FaultEntry> = self.options.kinds.iter().copied().filter(core).collect();
+        let kinds = self.options.kinds.iter().copied().filter(core).collect_vec();
         let aimed = Aimed::excluding_client_nodes(&kinds, &self.plan.spec);
         if aimed.is_empty() {
             return Ok(());
@@ -395,7 +394,7 @@ impl ProofSearch<'_, '_, '_> {
     /// The targets of each requested fault kind that has a target.
     fn targets_by_kind(&self) -> Vec<Vec<Aimed>> {
         let kinds = self.options.kinds.iter().map(|kind| Aimed::excluding_client_nodes(&[*kind], &self.plan.spec));
-        kinds.filter(|aimed| !aimed.is_empty()).collect()
+        kinds.filter(|aimed| !aimed.is_empty()).collect_vec()
     }
 
     /// Continues sampling seeds with this number of faults, up to about seed `last_seed`.
@@ -463,10 +462,11 @@ impl ProofSearch<'_, '_, '_> {
             true => batch.starts_with(SCREENING_BATCH_PREFIX),
             false => batch.starts_with(REPRESENTATIVE_BATCH_PREFIX) || batch.starts_with(FULL_RUN_BATCH_PREFIX),
         });
-        let plotted: BTreeSet<&String> = enumerated.marks.iter().map(|mark| &mark.kind).collect_set();
+        let plotted = enumerated.marks.iter().map(|mark| &mark.kind).collect_set();
         let sampled = found.marks.iter().filter(|mark| !plotted.contains(&mark.kind));
-        let marks = enumerated.marks.iter().chain(sampled).cloned().collect();
-        let kinds = self.targets_by_kind().iter().map(|aimed| (aimed[0].kind.entry.name, aimed.len() as u64)).collect();
+        let marks = enumerated.marks.iter().chain(sampled).cloned().collect_vec();
+        let kinds =
+            self.targets_by_kind().iter().map(|aimed| (aimed[0].kind.entry.name, aimed.len() as u64)).collect_vec();
         let map = RiskPlotData {
             target_counts_by_kind: kinds,
             points: marks,
@@ -534,7 +534,7 @@ impl ProofSearch<'_, '_, '_> {
             caveats: Caveats::default(),
             existing_problems: Vec::new(),
             scope: proof_scope(plan, ask, self.search_mode),
-            objectives: objectives.collect(),
+            objectives: objectives.collect_vec(),
             outage_s: outage::sum(&self.outage_delays).as_secs_f64(),
             outage: self.outage_delays,
             checks,
@@ -545,15 +545,15 @@ impl ProofSearch<'_, '_, '_> {
             weighed,
             digest: digest.finalize().to_hex()[..32].to_owned(),
             over_after: self.runner.time_checks_before_timeout(),
-            violations: violations.filter(|(_, found)| !found.groups.is_empty()).collect(),
-            batches: self.runner.batches.into_iter().map(|(name, batch)| (name, batch.tally)).collect(),
+            violations: violations.filter(|(_, found)| !found.groups.is_empty()).collect_map(),
+            batches: self.runner.batches.into_iter().map(|(name, batch)| (name, batch.tally)).collect_vec(),
         }
     }
 
     /// The reasons why the search is incomplete, one per line.
     fn undecided_reasons(&self) -> Vec<String> {
-        let mut missing: Vec<String> =
-            self.no_injection_reason.iter().map(|why| format!("no fault was injected: {why}")).collect();
+        let mut missing =
+            self.no_injection_reason.iter().map(|why| format!("no fault was injected: {why}")).collect_vec();
         for stage in self.stages.iter().filter(|stage| !stage.complete || stage.tally.undecided > 0) {
             let faults = count_phrase(stage.faults, "fault");
             let all = stage.tally.runs >= self.options.seeds;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use serde::{Serialize, Serializer};
 
-use crate::base::CollectBTreeSet;
+use crate::base::Collect;
 use crate::prove::stored::tally::Tally;
 
 /// The name prefixes of stored results: for the faults that represent their equivalence classes, and for the
@@ -38,7 +38,7 @@ impl Shortcuts {
         let missed_kinds = refuting(FULL_RUN_BATCH_PREFIX)
             .difference(&refuting(REPRESENTATIVE_BATCH_PREFIX))
             .map(|kind| (*kind).clone())
-            .collect();
+            .collect_vec();
         let mut found = Shortcuts { missed_kinds, ..Shortcuts::default() };
         for ((_, whole), (name, followed)) in batches.iter().zip(batches.iter().skip(1)) {
             if name.starts_with(EARLY_STOP_BATCH_PREFIX) {

@@ -10,7 +10,7 @@ use super::alike::{Manner, Reach};
 use super::fault_order::FaultKindPass;
 use super::forks::{ForkGenerator, ForkInjection, PausedRunFork, SingleFaultContext};
 use super::shortcuts::{EARLY_STOP_BATCH_PREFIX, FULL_RUN_BATCH_PREFIX, REPRESENTATIVE_BATCH_PREFIX};
-use crate::base::Time;
+use crate::base::{Collect, Time};
 use crate::fault::FaultSpec;
 use crate::prove::assess::classify::HarmClassifier;
 use crate::prove::progress;
@@ -93,8 +93,7 @@ fn run_single_fault_batches(
         while let Some(batch) = forks
             .next_batch(INJECTIONS_PER_BATCH.min(INJECTIONS_IN_FIRST_BATCH << number.min(16)), runner.stop_flag())?
         {
-            let standing: Vec<ForkInjection<'_>> =
-                batch.iter().flat_map(PausedRunFork::representative_injections).collect();
+            let standing = batch.iter().flat_map(PausedRunFork::representative_injections).collect_vec();
             totals.add_tally(&run_injection_batch(
                 REPRESENTATIVE_BATCH_PREFIX,
                 number,
@@ -104,7 +103,7 @@ fn run_single_fault_batches(
                 runner,
             )?);
             equivalence_stats.left_out = left_out + forks.skipped_injections;
-            let sample: Vec<ForkInjection<'_>> = batch.iter().flat_map(PausedRunFork::cross_check_injections).collect();
+            let sample = batch.iter().flat_map(PausedRunFork::cross_check_injections).collect_vec();
             if !sample.is_empty() {
                 let whole = run_injection_batch(FULL_RUN_BATCH_PREFIX, number, context, None, &sample, runner)?;
                 (equivalence_stats.checked, equivalence_stats.refuted) =

@@ -5,6 +5,7 @@ use std::sync::atomic::AtomicBool;
 use super::alike::{Manner, Reach};
 use super::placement::Aimed;
 use super::search::ENUMERATED_SEED;
+use crate::base::Collect;
 use crate::prove::ask::Ask;
 use crate::prove::assess::risk::Risks;
 use crate::prove::minimize::counterexample::Counterexample;
@@ -17,7 +18,7 @@ use crate::sim::{self, Watch};
 pub(super) fn proof_scope(plan: &Scenario, request: &Ask, search_mode: Manner) -> Scope {
     Scope {
         faults: request.faults,
-        kinds: request.kinds.iter().map(|kind| kind.entry.name).collect(),
+        kinds: request.kinds.iter().map(|kind| kind.entry.name).collect_vec(),
         without_target: kinds_without_target(plan, request),
         laws: request.laws.clone(),
         seeds: request.seeds,
@@ -39,13 +40,13 @@ pub(super) fn unfired_fault_hints(plan: &Scenario, stop: &AtomicBool) -> Result<
              time or phase that occurs in the upgrade's timeline."
         )
     };
-    Ok(catch_run_failure(ENUMERATED_SEED, Vec::new, run)?.outcome.never_struck.iter().map(told).collect())
+    Ok(catch_run_failure(ENUMERATED_SEED, Vec::new, run)?.outcome.never_struck.iter().map(told).collect_vec())
 }
 
 /// The requested fault kinds that have no target in this cluster.
 fn kinds_without_target(plan: &Scenario, request: &Ask) -> Vec<&'static str> {
     let without = request.kinds.iter().filter(|kind| Aimed::excluding_client_nodes(&[**kind], &plan.spec).is_empty());
-    without.map(|kind| kind.entry.name).collect()
+    without.map(|kind| kind.entry.name).collect_vec()
 }
 
 /// Summarizes the result of a proof in one sentence.

@@ -4,11 +4,11 @@
 //! Instead, each kind is injected at evenly spread random times, each run with its own seed and target. The share of
 //! violating runs estimates the vulnerable share of the time.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::placement::Aimed;
 use super::sampled::FaultedRunSimulator;
-use crate::base::{CollectBTreeSet, Name, Span, Time};
+use crate::base::{Collect, Name, Span, Time};
 use crate::engine::Draws;
 use crate::fault::{Target, Trigger};
 use crate::prove::assess::risk::group_by_failure_mechanism;
@@ -105,7 +105,7 @@ fn measure_vulnerable_windows_into(
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<(), Failed> {
     let singles = options.known_violations.groups.iter().filter(|group| group.key.faults == 1);
-    let strata: BTreeSet<FaultStratum> = singles.map(|group| FaultStratum::of_violation(&group.key)).collect_set();
+    let strata = singles.map(|group| FaultStratum::of_violation(&group.key)).collect_set();
     let runs =
         (options.total_runs / strata.len().max(1) as u64).max(MIN_RUNS_PER_STRATUM).min(options.max_runs_per_stratum);
     let total = runs * strata.len() as u64;
@@ -123,7 +123,7 @@ fn measure_vulnerable_windows_into(
         };
         for from in (0..runs).step_by(RUNS_PER_BATCH as usize).filter(|_| !targets.is_empty()) {
             runner.report_progress(progress::VULNERABLE_WINDOWS_STAGE, done + from, total);
-            let indices: Vec<u64> = (from..runs.min(from + RUNS_PER_BATCH)).collect();
+            let indices = (from..runs.min(from + RUNS_PER_BATCH)).collect_vec();
             let batch = run_vulnerable_window_batch(&format!("{name}/{from}"), runner, |runner| {
                 aggregate_runs(runner.map_parallel(&indices, one))
             })?;
@@ -139,8 +139,7 @@ fn measure_vulnerable_windows_into(
     let missed = group_by_failure_mechanism(options.known_violations)
         .into_iter()
         .filter(|(_, groups)| !groups.iter().any(was_hit));
-    let missed: Vec<&ViolationGroup> =
-        missed.filter_map(|(_, groups)| groups.first().copied()).take(MAX_WINDOW_EDGE_SEARCHES).collect();
+    let missed = missed.filter_map(|(_, groups)| groups.first().copied()).take(MAX_WINDOW_EDGE_SEARCHES).collect_vec();
     for (number, group) in missed.into_iter().enumerate() {
         let batch = run_vulnerable_window_batch(&format!("search/{number}"), runner, |_| {
             search_vulnerable_window_edges(options, group)
@@ -171,7 +170,7 @@ fn stratum_targets(targeted_faults: &[Aimed], stratum: &FaultStratum) -> Vec<Aim
         targeted_faults.kind.entry.name == stratum.kind
             && matches!(targeted_faults.target, Target::Master(_)) == stratum.control_plane
     };
-    targeted_faults.iter().filter(belongs).copied().collect()
+    targeted_faults.iter().filter(belongs).copied().collect_vec()
 }
 
 /// Moves the fault of the group's worst run earlier and later until the violation disappears.

@@ -3,7 +3,7 @@
 use super::operators;
 use super::runbook::ResponsibleRunbookLine;
 use super::wording::PDB_INVARIANT;
-use crate::base::{DynSort, Span};
+use crate::base::{Collect, DynSort, Span};
 use crate::observe::harm::FailureSymptom;
 use crate::observe::laws;
 use crate::prove::remedies::{Cause, ScenarioIndex};
@@ -205,10 +205,13 @@ fn traffic_problem(
         || evidence.lost_requests > 0 && violates(laws::NO_LOSS)
         || evidence.time_at_risk > Span::ZERO && violates(laws::NO_EXPOSURE)
         || evidence.ready_pods_if_unavailable.is_some() && violates(laws::AVAILABILITY);
-    let mut causes: Vec<Cause> =
-        evidence.ready_pods_if_unavailable.map(|_| unavailability_cause(index, app, evidence)).into_iter().collect();
+    let mut causes = evidence
+        .ready_pods_if_unavailable
+        .map(|_| unavailability_cause(index, app, evidence))
+        .into_iter()
+        .collect_vec();
     causes.extend(operators::quorum_loss_cause(index, app, evidence));
-    let mut symptoms: Vec<FailureSymptom> = evidence.symptoms.iter().map(|(symptom, _)| *symptom).collect();
+    let mut symptoms = evidence.symptoms.iter().map(|(symptom, _)| *symptom).collect_vec();
     // Put missing endpoints first, because the other symptoms of an outage usually cover only its first seconds.
     symptoms
         .dyn_sort_by_key(|symptom| !matches!(symptom, FailureSymptom::NoEndpoints | FailureSymptom::NoHealthyTargets));

@@ -15,7 +15,7 @@ pub(super) use diagnosis::{Problem, ProblemSubject, diagnose};
 pub(super) use wording::describe_problem;
 
 use super::remedies::{Cause, ScenarioIndex};
-use crate::base::{CollectBTreeSet, DynSort};
+use crate::base::{Collect, DynSort};
 use crate::scenario::{Scenario, Severity};
 use crate::sim::evidence::WorkloadEvidence;
 use crate::sim::findings::Finding;
@@ -40,7 +40,7 @@ pub(super) fn add_findings(
         FindingCollector { index: &index, original_scenario, findings: Vec::new(), subjects: BTreeSet::new() };
     let mut problems = diagnose(&index, &finished.outcome);
     problems.extend(accepted_drain_blockers(simulated));
-    let mut blockers: BTreeSet<AppId> = unaccepted_drain_blockers(&problems).collect_set();
+    let mut blockers = unaccepted_drain_blockers(&problems).collect_set();
     report.add_problems(&problems, finished, false);
     report.add_delayed_queries(finished);
     let mut safe = report.unharmed_workloads(finished);
@@ -62,7 +62,7 @@ pub(super) fn add_findings(
         safe = report.unharmed_workloads(&again);
     }
     finished.outcome.safe_workloads =
-        safe.into_iter().flatten().map(|app| simulated.workload_object_name(app).clone()).collect();
+        safe.into_iter().flatten().map(|app| simulated.workload_object_name(app).clone()).collect_vec();
     finished.outcome.findings = report.findings;
     finished.outcome.findings.dyn_sort_by_key(sort_key);
     Ok(())
@@ -146,6 +146,6 @@ impl FindingCollector<'_> {
                 || run.outcome.workloads.get(app).is_some_and(|evidence| evidence.request_failure_severity().is_some())
         };
         let apps = self.index.plan.spec.apps.ids().filter(|app| self.index.has_clients(*app) && !is_harmed(app));
-        (run.outcome.upgrade.result == UpgradeResult::Completed).then(|| apps.collect())
+        (run.outcome.upgrade.result == UpgradeResult::Completed).then(|| apps.collect_vec())
     }
 }

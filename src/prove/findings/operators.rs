@@ -1,8 +1,8 @@
 //! Diagnoses the problems of replicated applications and of the PodDisruptionBudgets that their operators manage.
 
 use super::Problem;
-use crate::base::Span;
 use crate::base::words::{counted, length};
+use crate::base::{Collect, Span};
 use crate::observe::harm::FailureSymptom;
 use crate::prove::remedies::{Cause, ScenarioIndex};
 use crate::scenario::Severity;
@@ -127,7 +127,7 @@ pub(super) fn operator_problem_evidence(index: &ScenarioIndex<'_>, app: AppId, p
         let hooks = index.plan.layout.operators.eviction_hooks.iter();
         let own =
             hooks.filter(|hook| index.plan.spec.webhooks[hook.webhook].app == app).flat_map(|hook| &hook.workloads);
-        let names: Vec<String> = own.map(|app| index.plan.workload_object_name(*app).qualified()).collect();
+        let names = own.map(|app| index.plan.workload_object_name(*app).qualified()).collect_vec();
         return Some(format!(
             "It denies evictions of {}.",
             crate::base::words::abbreviated_list(&names, 3, "more workload")

@@ -1,10 +1,8 @@
 //! Puts a diagnosed problem into words.
 
-use std::collections::BTreeSet;
-
 use super::{Problem, ProblemSubject};
 use crate::base::words::{counted, length, listed};
-use crate::base::{CollectBTreeSet, Span};
+use crate::base::{Collect, Span};
 use crate::observe::harm::{Downtime, FailureSymptom, StartupStage};
 use crate::observe::trace::Trace;
 use crate::observe::{Heard, laws, tell};
@@ -169,7 +167,7 @@ fn problem_details(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) -> 
             "Resolvers send those queries again, usually after 5 s, so this does not affect the verdict.".to_owned(),
         ),
         Cause::PdbOverlap => {
-            let names: Vec<&str> = index.pdbs(app).iter().map(|budget| budget.name.as_str()).collect();
+            let names = index.pdbs(app).iter().map(|budget| budget.name.as_str()).collect_vec();
             Some(format!("The overlapping ones are {}.", listed(&names)))
         }
         _ => pending.or_else(|| describe_longest_wait(index, app, downtime_of_outage(problem)?)),
@@ -206,6 +204,6 @@ fn affected_workloads(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) 
         Place::App(caller) => [Some(group.app), Some(caller)],
         Place::Pool(_) | Place::Outside => [Some(group.app), None],
     });
-    let others: BTreeSet<AppId> = others.flatten().filter(|other| *other != app).collect_set();
-    others.into_iter().map(|other| index.plan.workload_object_name(other).qualified()).collect()
+    let others = others.flatten().filter(|other| *other != app).collect_set();
+    others.into_iter().map(|other| index.plan.workload_object_name(other).qualified()).collect_vec()
 }

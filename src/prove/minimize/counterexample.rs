@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::edit;
 use super::shrink::{FailingRun, Minimizer};
-use crate::base::Span;
+use crate::base::{Collect, Span};
 use crate::config::printed::document;
 use crate::config::{Table, Value};
 use crate::observe::laws::{self, Completion};
@@ -127,7 +127,7 @@ pub(in crate::prove) fn build_counterexample(
     }
     let plans_own = PlansOwn {
         seed: witness.seed,
-        faults: witness.faults.iter().map(format_fault_keys).collect(),
+        faults: witness.faults.iter().map(format_fault_keys).collect_vec(),
         message: witness.message.clone(),
         chain: chain.unwrap_or_default(),
         ordinary_s: witness.ordinary.as_ref().filter(|cost| !cost.lasts).map(|cost| cost.exposed as f64 / 1e9),
@@ -159,7 +159,7 @@ fn objective_table(plan: &Scenario) -> Value {
     let any = || edit::string_value("any");
     let count = |most: Option<u64>| most.map_or_else(any, |most| edit::integer_value(most as i64));
     let span = |most: Option<Span>| most.map_or_else(any, |most| edit::string_value(&most.to_string()));
-    let laws = objective.laws.iter().map(|law| edit::string_value(law)).collect();
+    let laws = objective.laws.iter().map(|law| edit::string_value(law)).collect_vec();
     let completion = match objective.completion {
         Completion::MustComplete => "must-complete",
         Completion::MayStopSafely => "may-stop-safely",
@@ -260,7 +260,7 @@ fn event_lines_around(finished: &Finished, time_secs: f64) -> Vec<String> {
         .iter()
         .chain(after.iter().take(TRANSCRIPT_LINES_BEFORE_AND_AFTER.1))
         .map(|place| line(*place))
-        .collect()
+        .collect_vec()
 }
 
 fn notable_records(trace: &Trace) -> Vec<usize> {
@@ -272,5 +272,5 @@ fn notable_records(trace: &Trace) -> Vec<usize> {
             Fact::RulesProgrammed { .. } | Fact::Probed { .. } | Fact::Exposed { .. } | Fact::ApiFailed { .. }
         )
     };
-    (0..trace.records.len()).filter(tells).collect()
+    (0..trace.records.len()).filter(tells).collect_vec()
 }

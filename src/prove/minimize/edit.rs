@@ -1,5 +1,6 @@
 //! Edits a scenario's parsed TOML table, for example to minimize a counterexample.
 
+use crate::base::Collect;
 use crate::config::{Diagnostics, Key, Place, Sources, Table, Value, ValueKind, parse};
 
 /// A TOML string without a source location.
@@ -20,7 +21,7 @@ pub(crate) fn array_value(items: Vec<Value>) -> Value {
 /// A TOML table without a source location.
 pub(crate) fn table_value(entries: Vec<(&str, Value)>) -> Value {
     let key = |name: &str| Key { name: name.to_owned(), place: Place::Nowhere };
-    let entries = entries.into_iter().map(|(name, value)| (key(name), value)).collect();
+    let entries = entries.into_iter().map(|(name, value)| (key(name), value)).collect_vec();
     Value { kind: ValueKind::Table(Table { entries, place: Place::Nowhere }), place: Place::Nowhere }
 }
 
@@ -36,9 +37,9 @@ pub(crate) fn table_from_toml_pairs(keys: &[(String, String)]) -> Value {
 /// A copy of the value without source locations, which would refer to generated text.
 fn without_locations(value: &Value) -> Value {
     match &value.kind {
-        ValueKind::Array(items) => array_value(items.iter().map(without_locations).collect()),
+        ValueKind::Array(items) => array_value(items.iter().map(without_locations).collect_vec()),
         ValueKind::Table(inner) => table_value(
-            inner.entries.iter().map(|(key, value)| (key.name.as_str(), without_locations(value))).collect(),
+            inner.entries.iter().map(|(key, value)| (key.name.as_str(), without_locations(value))).collect_vec(),
         ),
         kind => Value { kind: kind.clone(), place: Place::Nowhere },
     }
@@ -53,7 +54,7 @@ pub(crate) enum PathSegment {
 
 /// Builds a path from table keys.
 pub(crate) fn key_path(names: &[&str]) -> Vec<PathSegment> {
-    names.iter().map(|name| PathSegment::Key((*name).to_owned())).collect()
+    names.iter().map(|name| PathSegment::Key((*name).to_owned())).collect_vec()
 }
 
 fn child_mut<'t>(value: &'t mut Value, step: &PathSegment) -> Option<&'t mut Value> {
@@ -115,10 +116,12 @@ pub(crate) fn remove_value_at_path(root: &mut Table, path: &[PathSegment]) -> bo
 /// The paths of the entries of the table or array at `path`.
 pub(crate) fn child_paths(root: &Table, path: &[PathSegment]) -> Vec<Vec<PathSegment>> {
     let mut copy = root.clone();
-    let deeper = |step: PathSegment| path.iter().cloned().chain([step]).collect::<Vec<PathSegment>>();
+    let deeper = |step: PathSegment| path.iter().cloned().chain([step]).collect_vec();
     match value_at_path_mut(&mut copy, path).map(|value| &value.kind) {
-        Some(ValueKind::Table(table)) => table.names().map(|name| deeper(PathSegment::Key(name.to_owned()))).collect(),
-        Some(ValueKind::Array(items)) => (0..items.len()).map(|index| deeper(PathSegment::Index(index))).collect(),
+        Some(ValueKind::Table(table)) => {
+            table.names().map(|name| deeper(PathSegment::Key(name.to_owned()))).collect_vec()
+        }
+        Some(ValueKind::Array(items)) => (0..items.len()).map(|index| deeper(PathSegment::Index(index))).collect_vec(),
         Some(_) | None => Vec::new(),
     }
 }

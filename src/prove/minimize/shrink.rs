@@ -7,7 +7,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::edit::{self, PathSegment, key_path};
-use crate::base::{DynSort, Id, Time};
+use crate::base::{Collect, DynSort, Id, Time};
 use crate::config::{Table, Value, ValueKind};
 use crate::fault::CATALOG;
 use crate::observe::laws;
@@ -104,7 +104,7 @@ fn normalized_causal_chain_ends(chain: &[String]) -> Option<[String; 2]> {
     let plain = |line: &String| {
         let told = line.split(':').next().unwrap_or_default();
         let words = told.split_whitespace().filter(|word| !word.contains(|letter: char| letter.is_ascii_digit()));
-        words.collect::<Vec<_>>().join(" ")
+        words.collect_vec().join(" ")
     };
     Some([plain(chain.first()?), plain(chain.last()?)])
 }
@@ -226,8 +226,8 @@ impl<'s> Minimizer<'s> {
             injection.map_or(Time::ZERO, |(_, at)| *at)
         };
         let own = self.scenario_fault_count + plan.runbook().map_or(0, |runbook| runbook.faults.len());
-        let faults: Vec<_> =
-            plan.faults.iter().enumerate().skip(own).map(|(index, fault)| (fault, injected(index))).collect();
+        let faults =
+            plan.faults.iter().enumerate().skip(own).map(|(index, fault)| (fault, injected(index))).collect_vec();
         let mut outcome = outcome.clone();
         let classifier = classifier.for_minimized_scenario(&plan);
         catch_run_failure(self.seed, Vec::new, || classifier.classify(&mut outcome, &faults, self.stop))?;

@@ -2,7 +2,7 @@
 
 use super::change::{self, Change, TunableSetting};
 use super::{Cause, Remedy, ScenarioIndex};
-use crate::base::{IntOrPercent, Span};
+use crate::base::{Collect, IntOrPercent, Span};
 use crate::config::Kind;
 use crate::world::ids::AppId;
 
@@ -137,7 +137,7 @@ impl ScenarioIndex<'_> {
             let summary = format!("strategy.{key} = {value}");
             Some(purpose.describe_setting(key).change_to("strategy", value, summary))
         };
-        SUGGESTED_STRATEGY_SETTINGS.iter().filter(|(of, ..)| *of == purpose).filter_map(change).collect()
+        SUGGESTED_STRATEGY_SETTINGS.iter().filter(|(of, ..)| *of == purpose).filter_map(change).collect_vec()
     }
 
     /// Whether the strategy has the setting `key`, and it amounts to more than one node.

@@ -17,6 +17,7 @@ pub(super) use cause::Cause;
 pub(super) use change::Change;
 pub(super) use scenario_index::ScenarioIndex;
 
+use crate::base::Collect;
 use crate::base::words::listed;
 use crate::world::ids::AppId;
 use crate::world::spec::Keeper;
@@ -45,7 +46,7 @@ impl Remedy {
 
     /// Adds one alternative that consists of all these changes.
     fn with_alternative(mut self, changes: impl IntoIterator<Item = Change>) -> Remedy {
-        let changes: Vec<Change> = changes.into_iter().collect();
+        let changes = changes.into_iter().collect_vec();
         self.alternatives.extend(Some(changes).filter(|changes| !changes.is_empty()));
         self
     }
@@ -69,7 +70,7 @@ impl Remedy {
 /// The changes as a list in a sentence.
 pub(super) fn summarize_changes<'c>(changes: impl IntoIterator<Item = &'c Change>) -> String {
     let summaries = changes.into_iter().map(|change| change.summary.as_str());
-    listed(&summaries.filter(|summary| !summary.is_empty()).collect::<Vec<_>>())
+    listed(&summaries.filter(|summary| !summary.is_empty()).collect_vec())
 }
 
 impl ScenarioIndex<'_> {

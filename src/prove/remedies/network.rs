@@ -4,7 +4,7 @@ use super::change::{self, Change};
 use super::cluster::StrategyGoal;
 use super::workload::{PRE_STOP_SLEEP_MARGIN_S, format_seconds_with_a_or_an, seconds_rounded_up};
 use super::{Cause, Remedy, ScenarioIndex};
-use crate::base::Span;
+use crate::base::{Collect, Span};
 use crate::observe::harm::FailureSymptom;
 use crate::world::ids::AppId;
 use crate::world::spec::{ExternalPolicy, L2Announcement};
@@ -83,7 +83,10 @@ impl ScenarioIndex<'_> {
         let grace = seconds_rounded_up(self.app(app).pre_stop) + seconds + LAMEDUCK_MIN_S;
         let longer_grace =
             (self.app(app).grace < Span::secs(grace)).then(|| timed(change::GRACE_PERIOD, grace, "grace period"));
-        [timed(change::COREDNS_LAMEDUCK_SETTING, seconds, "lameduck period")].into_iter().chain(longer_grace).collect()
+        [timed(change::COREDNS_LAMEDUCK_SETTING, seconds, "lameduck period")]
+            .into_iter()
+            .chain(longer_grace)
+            .collect_vec()
     }
 
     /// The remedy for a DNS pod that exits while kube-proxy still routes queries to it.

@@ -3,7 +3,7 @@
 use super::change::{self, Change, TunableSetting};
 use super::cluster::StrategyGoal;
 use super::{Cause, Remedy, ScenarioIndex};
-use crate::base::Span;
+use crate::base::{Collect, Span};
 use crate::world::ids::AppId;
 use crate::world::spec::{
     CustomResource, EvictionAnswer, LastCopyPolicy, OperatorPdb, ReplicatedApp, ServiceRole, worst_case_time,
@@ -205,7 +205,7 @@ impl<'p> ScenarioIndex<'p> {
             return remedy;
         }
         let restrict = |changes: Vec<Change>| -> Vec<Change> {
-            changes.into_iter().filter_map(|change| self.as_operator_change(app, change)).collect()
+            changes.into_iter().filter_map(|change| self.as_operator_change(app, change)).collect_vec()
         };
         let manual = match self.managing_custom_resource(app) {
             Some(resource) if !remedy.manual_steps.ends_with(crate::sim::findings::ACCEPT_OUTAGE_ADVICE) => format!(

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::{IdVec, Span};
+use crate::base::{Collect, IdVec, Span};
 use crate::scenario::assumed::AssumptionTopic;
 use crate::scenario::{Scenario, WorkloadRole};
 use crate::world::ids::AppId;
@@ -28,10 +28,10 @@ impl<'p> ScenarioIndex<'p> {
         for budget in &plan.spec.budgets {
             budget.apps.iter().for_each(|app| budgets[*app].push(budget));
         }
-        let served = plan.spec.groups.iter().flat_map(|group| [Some(group.app), group.via]).flatten().collect();
+        let served = plan.spec.groups.iter().flat_map(|group| [Some(group.app), group.via]).flatten().collect_set();
         let unknown = |topic: AssumptionTopic| {
             let entries = plan.assumed.iter().filter(|assumed| assumed.topic == topic);
-            entries.flat_map(|assumed| &assumed.applies_to).map(String::as_str).collect()
+            entries.flat_map(|assumed| &assumed.applies_to).map(String::as_str).collect_set()
         };
         let (unknown_start_up, unknown_sigterm) =
             (unknown(AssumptionTopic::StartUp), unknown(AssumptionTopic::Sigterm));

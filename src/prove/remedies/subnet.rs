@@ -2,6 +2,7 @@
 
 use super::change::{Change, TunableSetting};
 use super::{Remedy, ScenarioIndex};
+use crate::base::Collect;
 use crate::world::spec::Subnet;
 
 /// The addresses that AWS and Azure reserve in every subnet.
@@ -55,6 +56,6 @@ impl ScenarioIndex<'_> {
             .filter(|host_bits| 1 << host_bits >= least)
             .take(SUBNET_SIZES_TO_TRY as usize)
             .map(change)
-            .collect()
+            .collect_vec()
     }
 }

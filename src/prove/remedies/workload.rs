@@ -3,7 +3,7 @@
 use super::change::{self, Change, TunableSetting};
 use super::cluster::StrategyGoal;
 use super::{Cause, Remedy, ScenarioIndex};
-use crate::base::{Ratio, Span};
+use crate::base::{Collect, Ratio, Span};
 use crate::config::ValueKind;
 use crate::engine::Dist;
 use crate::scenario::WorkloadRole;
@@ -164,7 +164,7 @@ impl ScenarioIndex<'_> {
         shared
             .filter(|budget| spec.evictions_allowed(budget) != 1 && spec.pdb_has_expected_pod_count(budget))
             .map(limit)
-            .collect()
+            .collect_vec()
     }
 
     pub(super) fn blocking_pdb_remedy(&self, app: AppId) -> Remedy {
@@ -196,7 +196,7 @@ impl ScenarioIndex<'_> {
             self.workload_change(app, change::HPA_MIN, replicas, format!("minReplicas: {replicas} in the autoscaler"));
         let max = self.workload_change(app, change::HPA_MAX, replicas, format!("maxReplicas: {replicas}"));
         let count = Change { summary: String::new(), ..count };
-        [count, min].into_iter().chain((hpa.max < replicas).then_some(max)).collect()
+        [count, min].into_iter().chain((hpa.max < replicas).then_some(max)).collect_vec()
     }
 
     pub(super) fn readiness_probe_change(&self, app: AppId) -> Option<Change> {

@@ -15,7 +15,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
 
-use crate::base::{CollectBTreeSet, Span};
+use crate::base::{Collect, Span};
 use crate::observe::trace::Trace;
 use crate::scenario::Scenario;
 use crate::scenario::assumed::{AssumedValues, AssumptionTopic};
@@ -226,7 +226,7 @@ impl AssumptionReview {
         assumptions
             .iter_mut()
             .for_each(|assumption| assumption.fact = facts::example_facts_file_lines(simulated_scenario, assumption));
-        let served: BTreeSet<_> = simulated_scenario
+        let served = simulated_scenario
             .spec
             .groups
             .iter()
@@ -262,8 +262,7 @@ impl SensitivityRun {
     /// it. If no changed workload does, any changed value may be the cause.
     fn describe_tested_assumption(&self, plan: &Scenario, assumed: &AssumedValues, is_favorable: bool) -> Assumption {
         let harmless = || Assumption { flips_verdict: Some(false), ..untested_assumption(assumed) };
-        let mut subjects: Vec<&String> =
-            assumed.applies_to.iter().filter(|name| self.changed_objects.contains(*name)).collect();
+        let mut subjects = assumed.applies_to.iter().filter(|name| self.changed_objects.contains(*name)).collect_vec();
         if subjects.is_empty() {
             return harmless();
         }
@@ -277,7 +276,7 @@ impl SensitivityRun {
             }
         };
         let at_risk = outcome.requests.by_app.iter().filter(|(_, share)| share.lost > 0 || share.exposed_s > 0.0);
-        let mut affected: BTreeSet<&str> = at_risk.map(|(name, _)| name.as_str()).collect_set();
+        let mut affected = at_risk.map(|(name, _)| name.as_str()).collect_set();
         let is_per_workload = !matches!(
             assumed.topic,
             AssumptionTopic::Strategy | AssumptionTopic::NodeCount | AssumptionTopic::NodeSize
@@ -285,10 +284,10 @@ impl SensitivityRun {
         let suffers = |subject: &String| affected.contains(wording::workload_name(subject));
         if is_per_workload && self.changed_objects.iter().any(suffers) {
             subjects.retain(|subject| suffers(subject));
-            affected = subjects.iter().map(|subject| wording::workload_name(subject)).collect();
+            affected = subjects.iter().map(|subject| wording::workload_name(subject)).collect_set();
         }
         let Some(first) = subjects.first() else { return harmless() };
-        let affected: Vec<String> = affected.into_iter().map(str::to_owned).collect();
+        let affected = affected.into_iter().map(str::to_owned).collect_vec();
         Assumption {
             message: wording::describe_assumption(assumed, &subjects, is_favorable),
             flips_verdict: Some(true),
@@ -304,7 +303,7 @@ fn untested_assumption(assumed: &AssumedValues) -> Assumption {
     Assumption {
         id: assumed.topic.id(),
         message: wording::describe_assumption(assumed, &Vec::from_iter(&assumed.applies_to), false),
-        values: assumed.values.iter().cloned().collect(),
+        values: assumed.values.iter().cloned().collect_map(),
         of: assumed.applies_to.clone(),
         flips_verdict: None,
         consequence: None,

@@ -1,15 +1,14 @@
 //! Scenarios in which one kind of assumed value, such as the start-up time, is replaced for all workloads at once.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use crate::base::{CollectBTreeMap, CollectBTreeSet, Span};
+use crate::base::{Collect, Span};
 use crate::config::{Table, Value, ValueKind};
 use crate::engine::Dist;
 use crate::prove::minimize::edit;
 use crate::prove::remedies::ScenarioIndex;
 use crate::scenario::assumed::{AssumptionTopic, ReplicationTopic};
 use crate::scenario::{self, Refused, Scenario};
-use crate::world::ids::AppId;
 use crate::world::spec::{AppSpec, ExternalPolicy, ReplicatedApp, worst_case_time};
 
 /// The upper end of the default start-up time. If a workload's probe allows no longer, there is no slower start-up to
@@ -56,8 +55,7 @@ pub(super) fn alternative_strategy(strategy: &str) -> &'static str {
 
 /// Replaces the assumed values of `topic` by plausible worse ones. `None` if there is no worse value.
 pub(super) fn with_worse_assumed_values(scenario: &Scenario, topic: AssumptionTopic) -> Option<ModifiedScenario> {
-    let apps: BTreeMap<&str, AppId> =
-        scenario.spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect_map();
+    let apps = scenario.spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect_map();
     let index = ScenarioIndex::new(scenario);
     // The import sizes a cluster to be two thirds full, so removing a third of the capacity leaves none spare.
     let full = |capacity: i64| capacity - capacity / 3;
@@ -159,7 +157,7 @@ fn modify_tables_with_assumptions(
     topics.iter().flat_map(|topic| assumed(*topic)).next()?;
     let (mut root, mut changed) = (plan.table.clone(), BTreeSet::new());
     for &topic in topics {
-        let names: BTreeSet<&String> = assumed(topic).flat_map(|entry| &entry.applies_to).collect_set();
+        let names = assumed(topic).flat_map(|entry| &entry.applies_to).collect_set();
         for (name, table) in topic.applicable_tables(&mut root) {
             if names.contains(&name) && change(topic, &name, table) {
                 changed.insert(name);

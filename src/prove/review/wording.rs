@@ -1,6 +1,7 @@
 //! Describes a value that the import assumed, the worse value that was tested, and the result of that test.
 
 use super::variants::{alternative_strategy, can_stop_before_lb_notices};
+use crate::base::Collect;
 use crate::scenario::Scenario;
 use crate::scenario::assumed::{AssumedValues, AssumptionTopic, ReplicationTopic};
 use crate::sim::Outcome;
@@ -16,7 +17,7 @@ pub(super) fn workload_name(subject: &str) -> &str {
 
 /// Lists names after their noun, such as "workloads `a` and `b`".
 fn format_name_list(noun: &str, item_names: &[impl AsRef<str>]) -> String {
-    let mut names: Vec<String> = item_names.iter().map(|name| format!("`{}`", workload_name(name.as_ref()))).collect();
+    let mut names = item_names.iter().map(|name| format!("`{}`", workload_name(name.as_ref()))).collect_vec();
     names.dedup();
     if names.len() > MAX_LISTED_NAMES {
         let more = names.len() - MAX_LISTED_NAMES;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::base::Collect;
 use crate::prove::assess::risk::StoredRisk;
 use crate::prove::{Ask, Proof};
 use crate::sim::outcome::Verdict;
@@ -118,7 +119,7 @@ pub fn plan_of(proof: &Proof) -> String {
 
 /// Formats the options of a proof on one line, as a baseline stores them.
 pub fn question(ask: &Ask) -> String {
-    let kinds: Vec<&str> = ask.kinds.iter().map(|kind| kind.entry.name).collect();
+    let kinds = ask.kinds.iter().map(|kind| kind.entry.name).collect_vec();
     format_options(ask.faults, &kinds, ask.laws.as_deref(), ask.seeds, ask.bound, ask.confidence)
 }
 
@@ -137,7 +138,7 @@ fn format_options(
 
 /// Splits formatted proof options into names and values.
 fn split_proof_options(formatted_options: &str) -> Vec<(&str, &str)> {
-    formatted_options.split(", ").map(|part| part.split_once(' ').unwrap_or((part, ""))).collect()
+    formatted_options.split(", ").map(|part| part.split_once(' ').unwrap_or((part, ""))).collect_vec()
 }
 
 impl Accepted {
@@ -178,7 +179,7 @@ impl Accepted {
     pub fn apart(&self, question: &str) -> Vec<String> {
         let (before, now) = (split_proof_options(self.question()), split_proof_options(question));
         let differ = before.iter().zip(&now).filter(|(before, now)| before != now);
-        differ.map(|((name, before), (_, now))| format!("{name}: was {before}, now {now}")).collect()
+        differ.map(|((name, before), (_, now))| format!("{name}: was {before}, now {now}")).collect_vec()
     }
 
     /// The version of the simulation model that produced this entry.

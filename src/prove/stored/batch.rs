@@ -230,7 +230,7 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
             result
         };
         // Items can differ a hundredfold in duration, so hand them to threads one at a time.
-        self.pool.install(|| items.par_iter().with_max_len(1).map(counted).collect())
+        self.pool.install(|| items.par_iter().with_max_len(1).map(counted).collect::<Vec<_>>())
     }
 
     pub(in crate::prove) fn stored_run(&self, name: &str) -> Option<Drawn> {

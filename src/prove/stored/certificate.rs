@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::batch::{Failed, Journal, Work};
 use super::tally::Tally;
+use crate::base::Collect;
 use crate::prove::ask::{self, Ask};
 use crate::prove::assess::risk::StoredRisk;
 use crate::prove::assess::violations::Violations;
@@ -167,12 +168,12 @@ fn custom_definition_names(custom_catalog: &Own) -> Vec<String> {
         .iter()
         .map(|law| law.name().to_owned())
         .chain(custom_catalog.names().map(str::to_owned))
-        .collect()
+        .collect_vec()
 }
 
 /// Builds the certificate of a proof.
 pub fn certificate(plan: &Scenario, ask: &Ask, proof: &Proof) -> Certificate {
-    let owned = |names: &[&'static str]| names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
+    let owned = |names: &[&'static str]| names.iter().map(|name| (*name).to_owned()).collect_vec();
     Certificate {
         schema: SCHEMA,
         scenario: scenario::document(plan),
@@ -181,7 +182,7 @@ pub fn certificate(plan: &Scenario, ask: &Ask, proof: &Proof) -> Certificate {
         samplers: proof.samplers.clone(),
         asked: Asked {
             faults: ask.faults,
-            kinds: ask.kinds.iter().map(|kind| kind.entry.name.to_owned()).collect(),
+            kinds: ask.kinds.iter().map(|kind| kind.entry.name.to_owned()).collect_vec(),
             laws: ask.laws.as_deref().map(owned),
             seeds: ask.seeds,
             bound: ask.bound,

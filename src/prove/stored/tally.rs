@@ -5,7 +5,7 @@ use std::sync::atomic::AtomicBool;
 
 use serde::{Deserialize, Serialize};
 
-use crate::base::Time;
+use crate::base::{Collect, Time};
 use crate::fault::FaultSpec;
 use crate::observe::laws;
 use crate::prove::assess::classify::{HarmClassification, HarmClassifier};
@@ -148,7 +148,7 @@ impl Seen {
         let reason = outcome.reasons.first().filter(|_| outcome.verdict == Verdict::Refuted);
         let witness = reason.map(|reason| Witness {
             seed: outcome.seed,
-            faults: faults.iter().map(|fault| fault.keys(spec)).collect(),
+            faults: faults.iter().map(|fault| fault.keys(spec)).collect_vec(),
             law: reason.law.clone(),
             at_ns: (reason.at_s * 1e9).round() as u64,
             message: reason.message.clone(),
@@ -163,7 +163,7 @@ impl Seen {
             lost_requests: outcome.requests.lost,
             min_etcd_margin: outcome.etcd.as_ref().map(|etcd| etcd.min_margin),
             digest: outcome.digest.clone(),
-            fault_kinds: faults.iter().map(|fault| fault.kind.entry.name).collect::<Vec<_>>().join(" + "),
+            fault_kinds: faults.iter().map(|fault| fault.kind.entry.name).collect_vec().join(" + "),
             witness,
             baseline_comparison: None,
             stopped_early: false,
@@ -182,7 +182,7 @@ impl Seen {
     ) -> Result<Seen, InternalError> {
         let HarmClassification { harm_without_upgrade: cost, violations } =
             classifier.classify(&mut outcome, faults, stop)?;
-        let specs: Vec<&FaultSpec> = faults.iter().map(|(fault, _)| *fault).collect();
+        let specs = faults.iter().map(|(fault, _)| *fault).collect_vec();
         let mut seen = Seen { violations, ..Seen::of(&outcome, &specs, spec) };
         seen.baseline_comparison = cost.as_ref().map(|cost| Ordinary {
             exposed: cost.exposed,

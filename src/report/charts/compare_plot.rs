@@ -9,6 +9,7 @@ use super::palette::{
     AXIS_LINE_COLOR, BLUE, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, PRIMARY_TEXT_COLOR, Rgba, VERMILLION,
     WHITE,
 };
+use crate::base::Collect;
 use crate::prove::compare::{Comparison, Row};
 use crate::report::figures::counted;
 use crate::report::sections::compare_content::{self as content, VariantStatus};
@@ -139,8 +140,8 @@ fn draw_chart(comparison: &Comparison, top: i32) -> Canvas {
         &up,
         if is_priced { "Cost of extra nodes (mean)" } else { "Extra node-hours (mean)" },
     );
-    let points: Vec<(usize, (i32, i32))> =
-        plotted().map(|(index, row)| (index, (across.pixel(row.seconds.median), up.pixel(cost(row))))).collect();
+    let points =
+        plotted().map(|(index, row)| (index, (across.pixel(row.seconds.median), up.pixel(cost(row))))).collect_vec();
     for ((_, row), (_, at)) in plotted().zip(&points) {
         let (from, to) = (across.pixel(row.seconds.low), across.pixel(row.seconds.high));
         canvas.fill(from, at.1 - 1, to - from, 2, MUTED_TEXT_COLOR);
@@ -287,7 +288,7 @@ pub(in crate::report) fn wrap_name(name: &str, width: i32, font_size: i32) -> Ve
     let (mut lines, mut line) = (Vec::new(), String::new());
     for word in name.split_inclusive([' ', ',']) {
         let pieces: Vec<String> =
-            if fits(word) { vec![word.to_owned()] } else { word.chars().map(String::from).collect() };
+            if fits(word) { vec![word.to_owned()] } else { word.chars().map(String::from).collect_vec() };
         for piece in pieces {
             if !line.is_empty() && !fits(&format!("{line}{piece}")) {
                 lines.push(std::mem::take(&mut line));
@@ -296,5 +297,5 @@ pub(in crate::report) fn wrap_name(name: &str, width: i32, font_size: i32) -> Ve
         }
     }
     lines.push(line);
-    lines.iter().map(|line| line.trim().to_owned()).collect()
+    lines.iter().map(|line| line.trim().to_owned()).collect_vec()
 }

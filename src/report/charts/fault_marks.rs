@@ -1,7 +1,7 @@
 //! Marks injected faults on the timeline: a vertical line through all panels, with the fault's name above it.
 
 use super::panels::{PanelArea, SMALL_FONT_PX, TimeAxis};
-use crate::base::DynSort;
+use crate::base::{Collect, DynSort};
 use crate::report::charts::canvas::{Align, Canvas, text_width, truncate_to};
 use crate::report::charts::palette::VERMILLION;
 use crate::sim::outcome::FiredFault;
@@ -18,8 +18,7 @@ pub(crate) const fn label_row_height(faults: &[FiredFault]) -> i32 {
 
 /// Draws the first injection of each fault. A fault whose name would overlap the previous name gets only its line.
 pub(crate) fn draw_fault_markers(canvas: &mut Canvas, axis: &TimeAxis, panels: PanelArea, faults: &[FiredFault]) {
-    let mut marks: Vec<(i32, &str)> =
-        faults.iter().map(|fault| (axis.x_of_time(fault.at_s), fault.fault.as_str())).collect();
+    let mut marks = faults.iter().map(|fault| (axis.x_of_time(fault.at_s), fault.fault.as_str())).collect_vec();
     marks.dyn_sort_by_key(|(x, _)| *x);
     let mut free_from = 0;
     for same_time in marks.chunk_by(|one, next| one.0 == next.0) {

@@ -8,6 +8,7 @@ pub use super::canvas::DrawError;
 use super::canvas::{Align, Canvas, truncate_to};
 use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{BLUE, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, PRIMARY_TEXT_COLOR, SKY_BLUE, VERMILLION};
+use crate::base::Collect;
 use crate::fidelity::report::{Family, Figure, Setting, Verdict};
 use crate::fidelity::row::Unit;
 use crate::report::charts::panels::{LABEL_FONT_PX, SMALL_FONT_PX};
@@ -70,7 +71,7 @@ fn plot_title(family: &Family) -> String {
     let rows = || family.settings.iter().flat_map(|setting| &setting.rows);
     let fails = |row: &&Figure| matches!(row.verdict, Verdict::Off | Verdict::TooWide);
     let judged = rows().filter(|row| fails(row) || row.verdict == Verdict::Fits).count() as u64;
-    let mut failing: Vec<&str> = rows().filter(fails).map(|row| row.name.as_str()).collect();
+    let mut failing = rows().filter(fails).map(|row| row.name.as_str()).collect_vec();
     let count = failing.len();
     failing.dedup();
     match count {
@@ -141,7 +142,7 @@ fn draw_metric_row(canvas: &mut Canvas, y: i32, row: &Figure) {
     let never = row.measured.iter().filter(|value| value.is_none()).count();
     let last = (to > from).then(|| end(to));
     let never = (never > 0).then(|| format!("{never} absent"));
-    let told: Vec<String> = last.into_iter().chain(never).collect();
+    let told = last.into_iter().chain(never).collect_vec();
     canvas.text((AXIS_X_RANGE_PX.1 + 12, y), &told.join(", "), SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::Start);
 }
 

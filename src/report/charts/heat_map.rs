@@ -4,6 +4,7 @@ use super::canvas::{Align, Canvas, DrawError, truncate_to};
 use super::compare_plot::{NOTE_FONT_PX, TEXT_FONT_PX, TITLE_HEIGHT_PX, draw_title, wrap_name};
 use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{BLUE, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, PRIMARY_TEXT_COLOR, VERMILLION};
+use crate::base::Collect;
 use crate::prove::compare::Comparison;
 use crate::report::sections::compare_content::{self as content, VariantStatus};
 use crate::scenario::grid::Factor;
@@ -57,8 +58,7 @@ impl HeatMap {
 /// The two varied settings, each with its index: first the one for the heat map's rows, which has at least as many
 /// values, then the one for its columns.
 fn varied_factors(comparison: &Comparison) -> Option<[(usize, &Factor); 2]> {
-    let varied: Vec<(usize, &Factor)> =
-        comparison.factors.iter().enumerate().filter(|(_, it)| it.values.len() > 1).collect();
+    let varied = comparison.factors.iter().enumerate().filter(|(_, it)| it.values.len() > 1).collect_vec();
     let [first, second] = varied[..] else { return None };
     Some(if second.1.values.len() > first.1.values.len() { [second, first] } else { [first, second] })
 }
@@ -84,7 +84,7 @@ fn draw_heat_map(comparison: &Comparison, top: i32) -> Option<Canvas> {
     );
     let name = wrap_name(&rows.name, CELL_GRID_LEFT_PX - SIDE_MARGIN_PX - 40, TEXT_FONT_PX);
     let values = |factor: &Factor, width| -> Vec<Vec<String>> {
-        factor.values.iter().map(|value| wrap_name(value, width, TEXT_FONT_PX)).collect()
+        factor.values.iter().map(|value| wrap_name(value, width, TEXT_FONT_PX)).collect_vec()
     };
     let (across, down) =
         (values(columns, width - 3 * CELL_GAP_PX), values(rows, CELL_GRID_LEFT_PX - SIDE_MARGIN_PX - 14));

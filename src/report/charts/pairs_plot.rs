@@ -7,6 +7,7 @@ use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{
     AXIS_LINE_COLOR, BLUE, GRID_LINE_COLOR, MUTED_TEXT_COLOR, PANEL_COLOR, PRIMARY_TEXT_COLOR, VERMILLION,
 };
+use crate::base::Collect;
 use crate::prove::compare::{Comparison, Pair};
 use crate::report::charts::panels::{LABEL_FONT_PX, SMALL_FONT_PX};
 use crate::report::figures::{counted, short_length};
@@ -47,7 +48,7 @@ fn draw_chart(comparison: &Comparison) -> Canvas {
     let name = |(row, rank): (&crate::prove::compare::Row, usize)| {
         wrap_name(&format!("#{rank} {}", row.label), VARIANT_NAME_WIDTH_PX, LABEL_FONT_PX)
     };
-    let names: Vec<Vec<String>> = comparison.rows.iter().zip(1..).skip(1).map(name).collect();
+    let names = comparison.rows.iter().zip(1..).skip(1).map(name).collect_vec();
     let row_height = (names.iter().map(Vec::len).max().unwrap_or(1) as i32 + 1) * LINE_HEIGHT_PX + 6;
     let mut canvas = Canvas::new(CHART_WIDTH_PX, TOP_MARGIN_PX + row_height * names.len() as i32 + BOTTOM_MARGIN_PX);
     let first = comparison.rows.first().map_or("", |row| row.label.as_str());

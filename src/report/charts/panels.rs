@@ -1,7 +1,7 @@
 //! The timeline panels below the node lanes: etcd failure tolerance, API availability and clients, ready pods, and
 //! requests.
 
-use crate::base::DynSort;
+use crate::base::{Collect, DynSort};
 use crate::report::charts::canvas::{Align, Canvas};
 use crate::report::charts::palette::{
     self, AXIS_LINE_COLOR, BLUE, GREEN, MUTED_TEXT_COLOR, ORANGE, PRIMARY_TEXT_COLOR, SKY_BLUE, VERMILLION,
@@ -61,7 +61,7 @@ impl TimeAxis {
     /// Splits a step function into time intervals, each with its value.
     fn step_intervals<T: Copy>(&self, steps: &StepSeries<T>) -> Vec<((f64, f64), T)> {
         let ends = steps.iter().skip(1).map(|&(at, _)| at).chain([self.end_secs]);
-        steps.iter().zip(ends).map(|(&(at, value), end)| ((at, end), value)).collect()
+        steps.iter().zip(ends).map(|(&(at, value), end)| ((at, end), value)).collect_vec()
     }
 }
 

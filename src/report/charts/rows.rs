@@ -1,7 +1,7 @@
 //! Draws the timeline's lanes: one row for each node, or one area chart for each node pool if there are too many nodes.
 
 use super::panels::{PanelArea, SMALL_FONT_PX, TimeAxis, draw_labels};
-use crate::base::Version;
+use crate::base::{Collect, Version};
 use crate::report::charts::canvas::{Align, Canvas, text_width, truncate_to};
 use crate::report::charts::palette::{self, AXIS_LINE_COLOR, MUTED_TEXT_COLOR, PRIMARY_TEXT_COLOR, WHITE};
 use crate::report::history::lanes::{Interval, PHASES_IN_LEGEND_ORDER, TimelineLane};
@@ -141,8 +141,8 @@ pub(crate) fn draw_pool(
     let above = PanelArea { top: area.top, height };
     let below = PanelArea { top: above.top + above.height + 10, height: area.height - above.height - 10 };
     draw_labels(canvas, axis, above, name, "Ready nodes by version");
-    let inks: Vec<palette::Rgba> =
-        versions.iter().map(|version| version_color(*version, versions)).chain([PRIMARY_TEXT_COLOR]).collect();
+    let inks =
+        versions.iter().map(|version| version_color(*version, versions)).chain([PRIMARY_TEXT_COLOR]).collect_vec();
     by_version.draw(
         canvas,
         axis,
@@ -215,7 +215,7 @@ impl AreaChart {
                     sum += n;
                     (sum / axis_max * f64::from(area.height)).round() as i32
                 })
-                .collect()
+                .collect_vec()
         };
         let columns = self.mean_node_counts.len() / self.series_count;
         let mut start = 0;
@@ -246,5 +246,5 @@ impl AreaChart {
 /// The upgrade phases that occur in the lanes, in the order of the legend.
 pub(crate) fn phases_used(lanes: &[TimelineLane]) -> Vec<StepPhase> {
     let used = |phase: &StepPhase| lanes.iter().any(|lane| lane.phases.iter().any(|(_, other)| other == phase));
-    PHASES_IN_LEGEND_ORDER.into_iter().filter(used).collect()
+    PHASES_IN_LEGEND_ORDER.into_iter().filter(used).collect_vec()
 }

@@ -7,6 +7,7 @@ use super::palette::{
     AXIS_LINE_COLOR, BLUE, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, PANEL_COLOR, PRIMARY_TEXT_COLOR, PURPLE,
     Rgba, SKY_BLUE, VERMILLION,
 };
+use crate::base::Collect;
 use crate::prove::compare::Comparison;
 use crate::prove::report::{Method, Proof, Stage};
 use crate::prove::sweep::Sweep;
@@ -64,7 +65,7 @@ impl Pictures {
     }
     fn from_sweeps<'a>(scenario: &str, sweeps: impl Iterator<Item = (String, &'a Sweep)>) -> Option<Pictures> {
         let some = sweeps.filter(|(_, sweep)| sweep.runs() > 0);
-        let mut lines: Vec<ChartSeries<'_>> = some
+        let mut lines = some
             .zip(SERIES_COLORS)
             .map(|((name, sweep), ink)| ChartSeries {
                 name,
@@ -72,7 +73,7 @@ impl Pictures {
                 color: ink,
                 dash_pattern: DashPattern { series_index: 0, series_count: 1 },
             })
-            .collect();
+            .collect_vec();
         let all = lines.len() as i32;
         lines
             .iter_mut()
@@ -125,7 +126,7 @@ fn draw_chart(scenario: &str, lines: &[ChartSeries<'_>]) -> Canvas {
         CONTENT_X_RANGE_PX.0,
         50,
         CONTENT_X_RANGE_PX.1,
-        &[("", lines.iter().map(item).collect())],
+        &[("", lines.iter().map(item).collect_vec())],
     );
     draw_lost_requests(&mut canvas, lines);
     draw_durations(&mut canvas, lines);
@@ -194,7 +195,7 @@ fn draw_series<'a>(
     lines: &'a [ChartSeries<'a>],
     outline: impl Fn(&'a ChartSeries<'a>) -> Vec<(i32, i32)>,
 ) {
-    let paths: Vec<Vec<(i32, i32)>> = lines.iter().map(outline).collect();
+    let paths = lines.iter().map(outline).collect_vec();
     for (line, outline) in lines.iter().zip(&paths) {
         canvas.path(outline.clone(), line.color, 2);
     }
@@ -248,7 +249,7 @@ fn draw_lost_requests(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
         0 => (frame.x_pixel(0.0), "none".to_owned()),
         power => (frame.x_pixel(f64::from(power)), crate::report::figures::count(10_u64.saturating_pow(power - 1))),
     };
-    let ticks: Vec<(i32, String)> = (0..=decades + 1).map(label).collect();
+    let ticks = (0..=decades + 1).map(label).collect_vec();
     draw_axes(canvas, frame, "share of runs that lost at most this many requests", &ticks);
     draw_series(canvas, lines, |line| {
         let shares = cumulative_shares(line.sweep.lost.iter(), line.sweep.runs());
@@ -265,7 +266,7 @@ fn round_axis_end(seconds: f64) -> f64 {
 
 fn time_ticks(frame: PanelFrame) -> Vec<(i32, String)> {
     let tick = |part: i32| frame.x_max * f64::from(part) / 5.0;
-    (0..=5).map(|part| (frame.x_pixel(tick(part)), about(tick(part)))).collect()
+    (0..=5).map(|part| (frame.x_pixel(tick(part)), about(tick(part)))).collect_vec()
 }
 
 /// Draws the cumulative distribution of the upgrade's duration.

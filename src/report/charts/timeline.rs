@@ -12,7 +12,7 @@ use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{
     self, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, PANEL_COLOR, PRIMARY_TEXT_COLOR, VERMILLION, WHITE,
 };
-use crate::base::{DynSort, Version};
+use crate::base::{Collect, DynSort, Version};
 use crate::observe::trace::Trace;
 use crate::report::charts::panels::{self, PanelArea, RequestSeries, SMALL_FONT_PX, TimeAxis};
 use crate::report::charts::{fault_marks, rows};
@@ -146,7 +146,7 @@ fn all_versions(trace: &Trace) -> Vec<Version> {
         let Fact::NodeRegistered { version, .. } = record.fact else { return None };
         Some(version)
     });
-    let mut all: Vec<Version> = trace.versions.iter().copied().chain(registered).collect();
+    let mut all = trace.versions.iter().copied().chain(registered).collect_vec();
     all.dyn_sort();
     all.dedup();
     all
@@ -193,7 +193,7 @@ fn draw_panels(
     };
     let lanes = next(rows);
     let (etcd, api, clients) = (next(etcd), next(26), next(clients));
-    let apps: Vec<PanelArea> = shown.iter().map(|_| next(app)).collect();
+    let apps = shown.iter().map(|_| next(app)).collect_vec();
     let note = next(note);
     let losses = next(losses);
     let all = PanelArea { top: first, height: losses.top + losses.height - first };
@@ -226,7 +226,7 @@ fn worst_workloads_and_note<'a>(
     requests: &Requests,
     max_count: usize,
 ) -> (Vec<&'a ReadyPodSeries>, String) {
-    let mut sorted: Vec<&ReadyPodSeries> = apps.iter().filter(|app| app.max_ready > 0).collect();
+    let mut sorted = apps.iter().filter(|app| app.max_ready > 0).collect_vec();
     let lost = |app: &ReadyPodSeries| requests.by_app.get(&app.app).map_or(0, |share| share.lost);
     sorted.dyn_sort_by_key(|app| (Reverse(lost(app)), app.min_ready * 10_000 / app.max_ready.max(1), app.app.clone()));
     let left_out = sorted.split_off(sorted.len().min(max_count));
@@ -289,7 +289,7 @@ fn group_by_pool(lanes: &[TimelineLane]) -> Vec<(String, Vec<&TimelineLane>)> {
     if pools.len() > MAX_NODE_POOL_PANELS {
         let rest = pools.split_off(MAX_NODE_POOL_PANELS - 1);
         let name = format!("{} other node pools", rest.len());
-        pools.push((name, rest.into_iter().flat_map(|(_, members)| members).collect()));
+        pools.push((name, rest.into_iter().flat_map(|(_, members)| members).collect_vec()));
     }
     pools
 }
@@ -345,7 +345,7 @@ fn legend_rows(outcome: &Outcome, trace: &Trace, data: &TimelineData) -> Vec<(&'
     let version = |version: &Version| {
         LegendEntry::new(Swatch::Solid, rows::version_color(*version, &data.versions), version.to_string())
     };
-    let mut state: Vec<LegendEntry> = data.versions.iter().take(6).map(version).collect();
+    let mut state = data.versions.iter().take(6).map(version).collect_vec();
     if data.lanes.iter().any(|lane| !lane.unready.is_empty()) {
         state.push(LegendEntry::new(Swatch::Bar, PRIMARY_TEXT_COLOR, "node not Ready"));
     }
@@ -372,17 +372,17 @@ fn legend_rows(outcome: &Outcome, trace: &Trace, data: &TimelineData) -> Vec<(&'
         state.push(LegendEntry::new(Swatch::Hatched, VERMILLION, "etcd without quorum"));
     }
     let lost = |loss: Loss| -> u64 { data.losses.iter().filter(|mark| mark.loss == loss).map(|mark| mark.count).sum() };
-    let mut losses: Vec<LegendEntry> = Loss::ALL
+    let mut losses = Loss::ALL
         .into_iter()
         .filter(|&loss| lost(loss) > 0)
         .map(|loss| {
             LegendEntry::new(Swatch::Solid, palette::loss_color(loss), format!("{} {}", loss.name(), count(lost(loss))))
         })
-        .collect();
+        .collect_vec();
     if !data.at_risk_intervals.is_empty() {
         losses.push(LegendEntry::new(Swatch::Bar, VERMILLION, "at risk of dropping requests"));
     }
-    vec![("Phases", phases.collect()), ("State", state), ("Lost", losses)]
+    vec![("Phases", phases.collect_vec()), ("State", state), ("Lost", losses)]
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! A comparison in GitHub's Markdown. The charts are links to the files beside it.
 
+use crate::base::Collect;
 use crate::prove::compare::Comparison;
 use crate::report::charts::heat_map::HeatMap;
 use crate::report::formats::markdown::escape_md;
@@ -67,7 +68,7 @@ pub(crate) fn render_comparison_markdown(comparison: &Comparison) -> String {
             |line: String| format!("{}- {}\n", if line.starts_with(' ') { "  " } else { "" }, escape_md(line.trim()));
         blocks.push(lines.map(item).collect());
     }
-    let blocks: Vec<&str> = blocks.iter().map(|block| block.trim_end()).filter(|block| !block.is_empty()).collect();
+    let blocks = blocks.iter().map(|block| block.trim_end()).filter(|block| !block.is_empty()).collect_vec();
     blocks.join("\n\n") + "\n"
 }
 

@@ -1,5 +1,6 @@
 //! Students' lab progress as CSV, with one row for each lab folder.
 
+use crate::base::Collect;
 use crate::lab::{Progress, StudentProgressRow};
 use crate::report::formats::table::{CsvCell, csv_text as csv};
 use crate::report::terminal::class_text::state_label;
@@ -12,7 +13,7 @@ const SPREADSHEET_SIGNIFICANT_DIGITS: usize = 15;
 
 /// Renders one row for each lab folder, in the given order.
 pub fn table(class: &[Progress]) -> String {
-    lab_status_csv(&class.iter().map(StudentProgressRow::from).collect::<Vec<_>>())
+    lab_status_csv(&class.iter().map(StudentProgressRow::from).collect_vec())
 }
 
 /// Renders the rows in the given order. The column `lab` has a built-in lab's number, or the name of a teacher's lab.

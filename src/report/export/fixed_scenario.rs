@@ -1,10 +1,8 @@
 //! Applies suggested fixes to a scenario's TOML text, preserving the comments and layout of the original file.
 
-use std::collections::BTreeSet;
-
 use toml_edit::{DocumentMut, InlineTable, Item, TableLike, Value};
 
-use crate::base::CollectBTreeSet;
+use crate::base::Collect;
 use crate::import::Imported;
 use crate::prove::advise::Advice;
 use crate::scenario;
@@ -18,7 +16,7 @@ pub fn of_file(original: &str, advice: &Advice) -> String {
 /// Applies the suggested fixes to an imported scenario, like [`of_file`]. A changed line loses the comment that says
 /// where its value was read.
 pub fn of_import(imported: &Imported, advice: &Advice) -> String {
-    let unchanged: BTreeSet<&str> = imported.scenario.lines().collect_set();
+    let unchanged = imported.scenario.lines().collect_set();
     let line = |line: &str| match line.split_once("  # ").filter(|_| !unchanged.contains(line)) {
         Some((assignment, _)) => format!("{assignment}\n"),
         None => format!("{line}\n"),
@@ -44,8 +42,7 @@ fn edit_to_match(original: &str, target: &str) -> Option<String> {
 
 /// Gives `table` the keys and values of `target`, and returns whether a key was added or removed.
 fn update_table(table: &mut dyn TableLike, target: &InlineTable) -> bool {
-    let obsolete: Vec<String> =
-        table.iter().map(|(key, _)| key.to_owned()).filter(|key| !target.contains_key(key)).collect();
+    let obsolete = table.iter().map(|(key, _)| key.to_owned()).filter(|key| !target.contains_key(key)).collect_vec();
     let mut has_other_keys = !obsolete.is_empty();
     obsolete.iter().for_each(|key| drop(table.remove(key)));
     for (key, wanted) in target {

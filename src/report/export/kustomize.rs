@@ -1,10 +1,8 @@
 //! Renders suggested fixes as a kustomize component, for callers that have [`Workload`] records but no manifests.
 
-use std::collections::BTreeMap;
-
 use serde_json::{Value, json};
 
-use crate::base::{CollectBTreeMap, Version};
+use crate::base::{Collect, Version};
 use crate::import::patch::is_label_stable_across_releases;
 use crate::import::{Files, Options, Workload, import};
 use crate::prove::advise::{Advice, Needed};
@@ -16,16 +14,15 @@ use crate::prove::patch::Patch;
 /// or the layout of a custom resource, so their changes are only listed in the component's comments.
 pub fn files(advice: &Advice, workloads: &[Workload], version: Version) -> Vec<(String, String)> {
     let built_in = || workloads.iter().filter(|workload| workload.api == "apps/v1");
-    let items: Vec<_> = built_in().flat_map(placeholder_manifests).collect();
+    let items = built_in().flat_map(placeholder_manifests).collect_vec();
     let list = json!({ "apiVersion": "v1", "kind": "List", "items": items });
     let files = Files::of_text("workloads.json", &list.to_string()).unwrap_or_default();
     // The import names workloads by their order, so a re-imported workload may get a different name than it has in
     // `advice`.
     let imported = import(&files, &Options::default()).map(|imported| imported.workloads).unwrap_or_default();
     let identity = |it: &Workload| [&it.kind, &it.namespace, &it.name].map(String::clone);
-    let new_names: BTreeMap<_, &str> = imported.iter().map(|it| (identity(it), it.app.as_str())).collect_map();
-    let names: BTreeMap<&str, &str> =
-        built_in().filter_map(|it| Some((it.app.as_str(), *new_names.get(&identity(it))?))).collect_map();
+    let new_names = imported.iter().map(|it| (identity(it), it.app.as_str())).collect_map();
+    let names = built_in().filter_map(|it| Some((it.app.as_str(), *new_names.get(&identity(it))?))).collect_map();
     let path = |change: &Needed| {
         let (app, key) = change.path.strip_prefix("app.")?.split_once('.')?;
         Some(format!("app.{}.{key}", names.get(app)?))
@@ -37,7 +34,7 @@ pub fn files(advice: &Advice, workloads: &[Workload], version: Version) -> Vec<(
 /// placeholders, so that a patch removes the fields that it replaces.
 fn placeholder_manifests(workload: &Workload) -> Vec<Value> {
     let labels = workload.labels.iter().filter(|(key, _)| is_label_stable_across_releases(key));
-    let labels: BTreeMap<&str, &str> = labels.map(|(key, value)| (key.as_str(), value.as_str())).collect_map();
+    let labels = labels.map(|(key, value)| (key.as_str(), value.as_str())).collect_map();
     let object = |api: &str, kind: &str, name: &str, spec: Value| {
         json!({
             "apiVersion": api, "kind": kind, "metadata": { "name": name, "namespace": workload.namespace }, "spec": spec

@@ -2,6 +2,7 @@
 
 use serde_json::{Map, Value as Json, json};
 
+use crate::base::Collect;
 use crate::lab::{AskedQuestion, Checked, Grade, Lab, LabDefinition, LabWithDefects, builtin, changes};
 
 /// Lists all labs.
@@ -95,7 +96,7 @@ pub(crate) fn lab_solutions_json(labs: &[LabWithDefects]) -> Json {
             "title": lab.title,
             "passes": defects.is_empty(),
             "defects": defects,
-            "changes": diffs.flatten().collect::<Vec<_>>(),
+            "changes": diffs.flatten().collect_vec(),
             "files": lab.solution_files,
             "answers": answers,
             "why": lab.explanation,

@@ -6,6 +6,7 @@
 use serde_json::{Value as Json, json};
 
 use super::{Format, Found, Origin};
+use crate::base::Collect;
 use crate::observe::trace::Trace;
 use crate::report::history::series;
 use crate::report::json;
@@ -105,5 +106,5 @@ fn instant_events(trace: &Trace) -> Vec<Json> {
             _ => None,
         }
     };
-    trace.records.iter().filter_map(of).collect()
+    trace.records.iter().filter_map(of).collect_vec()
 }

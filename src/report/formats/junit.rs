@@ -3,6 +3,7 @@
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
 use super::{Format, Found, Origin};
+use crate::base::Collect;
 use crate::observe::laws;
 use crate::prove::Proof;
 use crate::report::figures::timed;
@@ -10,7 +11,7 @@ use crate::report::safe::escaped;
 use crate::report::sections::hints::suggested_next_steps;
 use crate::sim::Outcome;
 use crate::sim::findings::{Finding, ObjectName};
-use crate::sim::outcome::{Reason, Verdict};
+use crate::sim::outcome::Verdict;
 
 /// This format's entry in the catalogue of output formats.
 pub static FORMAT: Format = Format {
@@ -62,7 +63,7 @@ fn workload_suite(scenario: &str, findings: &[Finding], safe: &[ObjectName]) -> 
             false => TestCaseStatus::non_success(NonSuccessKind::Failure),
         };
         status.set_message(finding.problem.as_str()).set_type(finding.id.as_str());
-        status.set_description(parts.collect::<Vec<_>>().join("\n").trim_end());
+        status.set_description(parts.collect_vec().join("\n").trim_end());
         case(&finding.object, status)
     });
     let mut suite = TestSuite::new(format!("{scenario} workloads"));
@@ -72,20 +73,20 @@ fn workload_suite(scenario: &str, findings: &[Finding], safe: &[ObjectName]) -> 
 
 fn junit_cases_for_run(outcome: &Outcome) -> Vec<TestCase> {
     let class = format!("{}.seed-{}", outcome.scenario.name, outcome.seed);
-    let mut names: Vec<&str> = laws::CATALOG.iter().map(laws::Law::name).collect();
+    let mut names = laws::CATALOG.iter().map(laws::Law::name).collect_vec();
     // Also add test cases for the failure reasons that are not invariants, such as a simulation limit.
     names.extend(outcome.reasons.iter().map(|reason| reason.law.as_str()).filter(|law| laws::find(law).is_none()));
     names.dedup();
     let case = |name: &str| {
-        let broken: Vec<&Reason> = outcome.reasons.iter().filter(|reason| reason.law == name).collect();
-        let messages: Vec<&str> = broken.iter().map(|reason| reason.message.as_str()).collect();
+        let broken = outcome.reasons.iter().filter(|reason| reason.law == name).collect_vec();
+        let messages = broken.iter().map(|reason| reason.message.as_str()).collect_vec();
         let causes = broken.iter().map(|reason| causal_chain_text(&reason.cause));
-        let causes: Vec<String> = causes.chain(next_steps_text(&suggested_next_steps(outcome))).collect();
+        let causes = causes.chain(next_steps_text(&suggested_next_steps(outcome))).collect_vec();
         let mut case = TestCase::new(name, case_status(&messages.join("; "), &causes.join("\n\n")));
         case.set_classname(class.as_str());
         case
     };
-    names.into_iter().map(case).collect()
+    names.into_iter().map(case).collect_vec()
 }
 
 fn junit_cases_for_proof(proof: &Proof) -> Vec<TestCase> {
@@ -96,15 +97,15 @@ fn junit_cases_for_proof(proof: &Proof) -> Vec<TestCase> {
         let found = proof.counterexample.as_ref().filter(|found| found.faults == stage.faults as usize);
         let causes =
             found.map(|found| causal_chain_text(&[&found.plans_own.faults[..], &found.plans_own.chain].concat()));
-        let causes: Vec<String> = causes.into_iter().chain(next_steps_text(&proof.next)).collect();
+        let causes = causes.into_iter().chain(next_steps_text(&proof.next)).collect_vec();
         let mut case = TestCase::new(name, case_status(refuted, &causes.join("\n\n")));
         case.set_classname(class.as_str());
         case
     };
-    let mut cases: Vec<TestCase> = proof.stages.iter().map(stage).collect();
+    let mut cases = proof.stages.iter().map(stage).collect_vec();
     if proof.verdict == Verdict::Undecided {
         let mut open = TestCaseStatus::non_success(NonSuccessKind::Error);
-        open.set_message(proof.open_questions().map(|(_, message)| message).collect::<Vec<_>>().join("; "));
+        open.set_message(proof.open_questions().map(|(_, message)| message).collect_vec().join("; "));
         let mut case = TestCase::new("proof reaches a verdict", open);
         case.set_classname(class.as_str());
         cases.push(case);
@@ -114,7 +115,7 @@ fn junit_cases_for_proof(proof: &Proof) -> Vec<TestCase> {
 
 /// Formats a causal chain with one event on each line.
 fn causal_chain_text(cause: &[String]) -> String {
-    cause.iter().map(|line| timed(line)).collect::<Vec<_>>().join("\n")
+    cause.iter().map(|line| timed(line)).collect_vec().join("\n")
 }
 
 /// The "Next steps" paragraph of a failure description, if there are any steps.

@@ -1,6 +1,7 @@
 //! A summary for a pull request, in GitHub's Markdown.
 
 use super::{Format, Found, Origin};
+use crate::base::Collect;
 use crate::prove::Proof;
 use crate::report::figures::{count, instant, length, timed};
 use crate::report::safe::escaped;
@@ -89,7 +90,7 @@ fn findings_table(findings: &[Finding], tally: Option<String>) -> Vec<String> {
                 .map(|cell| escape_md(cell));
         format!("| {severity} | **{object}**{location} | {problem} | {cause} | {fix} |")
     };
-    let mut lines: Vec<String> = tally.into_iter().flat_map(|tally| [format!("{tally}."), String::new()]).collect();
+    let mut lines = tally.into_iter().flat_map(|tally| [format!("{tally}."), String::new()]).collect_vec();
     lines.extend(["| Severity | Object | Problem | Cause | Fix |".to_owned(), "|---|---|---|---|---|".to_owned()]);
     lines.extend(findings.iter().take(MAX_LISTED_FINDINGS).map(row));
     if let more @ 1.. = findings.len().saturating_sub(MAX_LISTED_FINDINGS) {
@@ -103,12 +104,12 @@ fn findings_table(findings: &[Finding], tally: Option<String>) -> Vec<String> {
 fn caveat_lines(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
     let paragraphs = caveats::labeled_caveat_paragraphs(caveats, verdict);
     let items = paragraphs.iter().map(|(label, paragraph)| format!("- **{label}**: {}", escape_md(paragraph)));
-    paragraphs.first().map(|_| String::new()).into_iter().chain(items).collect()
+    paragraphs.first().map(|_| String::new()).into_iter().chain(items).collect_vec()
 }
 
 /// Formats a causal chain as a nested numbered list.
 fn causal_chain_lines(cause: &[String]) -> Vec<String> {
-    cause.iter().map(|line| format!("  1. {}", escape_md(&timed(line.trim_start())))).collect()
+    cause.iter().map(|line| format!("  1. {}", escape_md(&timed(line.trim_start())))).collect_vec()
 }
 
 /// The Markdown lines of the "Next steps" list. Empty if there are no steps.
@@ -117,7 +118,7 @@ fn next_steps_lines(steps: &[String]) -> Vec<String> {
     if steps.is_empty() {
         Vec::new()
     } else {
-        [String::new(), "Next steps:".to_owned(), String::new()].into_iter().chain(lines).collect()
+        [String::new(), "Next steps:".to_owned(), String::new()].into_iter().chain(lines).collect_vec()
     }
 }
 

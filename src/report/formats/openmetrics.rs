@@ -6,6 +6,7 @@
 use std::fmt::Write;
 
 use super::{Format, Found, Origin};
+use crate::base::Collect;
 use crate::report::history::series;
 use crate::report::safe::escaped;
 
@@ -74,7 +75,7 @@ impl MetricsWriter {
     }
     fn write_sample(&mut self, name: &str, labels: &[(&str, &str)], value: f64, at: f64) {
         let label = |(key, value): &(&str, &str)| format!("{key}=\"{}\"", escape_label_value(value));
-        let labels: Vec<String> = labels.iter().map(label).collect();
+        let labels = labels.iter().map(label).collect_vec();
         let braces = if labels.is_empty() { String::new() } else { format!("{{{}}}", labels.join(",")) };
         let _ = writeln!(self.text, "{name}{braces} {value} {at:.3}");
     }

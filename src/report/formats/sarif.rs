@@ -5,6 +5,7 @@
 use serde_json::{Value as Json, json};
 
 use super::{Format, Found, Origin};
+use crate::base::Collect;
 use crate::observe::laws;
 use crate::prove::Proof;
 use crate::prove::risk::Risk;
@@ -60,7 +61,7 @@ impl<'a> SarifResult<'a> {
         let details = risk_text::flaw_detail_paragraphs(risk)
             .into_iter()
             .filter(|(label, _)| *label != risk_text::FILE_LOCATION_LABEL);
-        let lines: Vec<String> = details.map(|(label, text)| format!("{label}: {text}")).collect();
+        let lines = details.map(|(label, text)| format!("{label}: {text}")).collect_vec();
         SarifResult {
             rule: &risk.worst.invariant,
             fingerprint: &risk.id,
@@ -85,15 +86,15 @@ impl<'a> SarifResult<'a> {
 
 fn render_sarif(run_or_proof: Found<'_>, origin: Origin<'_>) -> Option<String> {
     let entries = sarif_results(run_or_proof);
-    let mut rules: Vec<Json> =
-        laws::CATALOG.iter().map(|law| rule_json(law.name(), law.entry.about, law.entry.details)).collect();
+    let mut rules =
+        laws::CATALOG.iter().map(|law| rule_json(law.name(), law.entry.about, law.entry.details)).collect_vec();
     for entry in &entries {
         if !rules.iter().any(|rule| rule["id"] == entry.rule) {
             let about = format!("The `{}` check must pass for the upgrade to hold.", entry.rule);
             rules.push(rule_json(entry.rule, &about, &about));
         }
     }
-    let results: Vec<Json> = entries.iter().map(|entry| result_json(entry, origin)).collect();
+    let results = entries.iter().map(|entry| result_json(entry, origin)).collect_vec();
     let driver = json!({
         "name": "rollproof", "semanticVersion": env!("CARGO_PKG_VERSION"), "rules": rules,
         "informationUri": "https://docs.rs/rollproof",
@@ -114,7 +115,7 @@ fn sarif_results(run_or_proof: Found<'_>) -> Vec<SarifResult<'_>> {
             let is_explained = outcome.findings.iter().any(|finding| !finding.accepted);
             let reasons = outcome.reasons.iter().filter(|_| !is_explained);
             let reasons = reasons.map(|reason| SarifResult::from_rule(&reason.law, &reason.message, &reason.cause));
-            outcome.findings.iter().map(SarifResult::from_finding).chain(reasons).collect()
+            outcome.findings.iter().map(SarifResult::from_finding).chain(reasons).collect_vec()
         }
         Found::Proof(proof) => proof_sarif_results(proof),
     }
@@ -122,7 +123,7 @@ fn sarif_results(run_or_proof: Found<'_>) -> Vec<SarifResult<'_>> {
 
 fn proof_sarif_results(proof: &Proof) -> Vec<SarifResult<'_>> {
     let residual = if proof.caveats.strict { SarifLevel::Error } else { SarifLevel::Note };
-    let mut entries: Vec<SarifResult<'_>> = proof.findings.iter().map(SarifResult::from_finding).collect();
+    let mut entries = proof.findings.iter().map(SarifResult::from_finding).collect_vec();
     entries.extend(proof.risks.flaws.iter().map(|flaw| SarifResult::from_risk(flaw, SarifLevel::Error)));
     entries.extend(proof.risks.residual_risks.iter().map(|risk| SarifResult::from_risk(risk, residual)));
     if entries.iter().all(|entry| entry.level != SarifLevel::Error) {
@@ -160,7 +161,7 @@ fn result_json(entry: &SarifResult<'_>, origin: Origin<'_>) -> Json {
     if !entry.causal_chain.is_empty() {
         let step =
             |line: &String| json!({ "location": { "physicalLocation": place, "message": { "text": timed(line) } } });
-        let steps: Vec<Json> = entry.causal_chain.iter().map(step).collect();
+        let steps = entry.causal_chain.iter().map(step).collect_vec();
         result["codeFlows"] = json!([{ "threadFlows": [{ "locations": steps }] }]);
     }
     result

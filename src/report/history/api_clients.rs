@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::series::StepSeries;
-use crate::base::{Id, Time};
+use crate::base::{Collect, Id, Time};
 use crate::observe::trace::Trace;
 use crate::world::ids::NodeId;
 use crate::world::messages::fact::Fact;
@@ -66,7 +66,7 @@ fn stopped_clients(fact: &Fact, trace: &Trace) -> Vec<ApiClientId> {
                 .flat_map(|first| [(CONTROLLER_SERIES_INDEX, first), (CONTROLLER_SERIES_INDEX, first + 1)]);
             elected
                 .chain([(KUBELET_SERIES_INDEX, node.index() as u64), (KUBE_PROXY_SERIES_INDEX, node.index() as u64)])
-                .collect()
+                .collect_vec()
         }
         Fact::PodGone { pod } => vec![(INGRESS_SERIES_INDEX, pod.index() as u64)],
         _ => Vec::new(),
@@ -89,9 +89,9 @@ pub(crate) fn client_series(trace: &Trace) -> Vec<ClientSeries> {
         }
         let changed: Vec<(ApiClientId, Option<bool>)> = match record.fact {
             Fact::ClientServed { client, served } => {
-                api_client_id(client).map(|key| (key, Some(served))).into_iter().collect()
+                api_client_id(client).map(|key| (key, Some(served))).into_iter().collect_vec()
             }
-            ref fact => stopped_clients(fact, trace).into_iter().map(|key| (key, None)).collect(),
+            ref fact => stopped_clients(fact, trace).into_iter().map(|key| (key, None)).collect_vec(),
         };
         for (key, served) in changed {
             let before = match served {
@@ -107,7 +107,7 @@ pub(crate) fn client_series(trace: &Trace) -> Vec<ClientSeries> {
         }
     }
     let named = API_CLIENT_KIND_NAMES.into_iter().zip(steps).filter(|(_, steps)| !steps.is_empty());
-    named.map(|(name, steps)| ClientSeries { name, steps }).collect()
+    named.map(|(name, steps)| ClientSeries { name, steps }).collect_vec()
 }
 
 /// Appends a point to the series, or replaces the last point if it has the same time.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::{DynSort, Id, Version};
+use crate::base::{Collect, DynSort, Id, Version};
 use crate::observe::trace::Trace;
 use crate::sim::Outcome;
 use crate::world::ids::NodeId;
@@ -156,7 +156,7 @@ fn node_lifetimes(trace: &Trace) -> Vec<(NodeId, Vec<(Interval, Version)>)> {
         version_changes: Vec<(f64, Version)>,
     }
     let born = |_| NodeLifetime { from: 0.0, to: None, version_changes: Vec::new() };
-    let mut all: Vec<NodeLifetime> = trace.names.nodes.ids().map(born).collect();
+    let mut all = trace.names.nodes.ids().map(born).collect_vec();
     for record in &trace.records {
         let at = record.at.secs_f64();
         if let Fact::MachineLaunched { node } = record.fact {
@@ -186,7 +186,7 @@ fn node_lifetimes(trace: &Trace) -> Vec<(NodeId, Vec<(Interval, Version)>)> {
         stretches.push(((from, to.max(from)), version));
         (node, stretches)
     };
-    all.into_iter().enumerate().map(cut).collect()
+    all.into_iter().enumerate().map(cut).collect_vec()
 }
 
 /// For each node, when it was not Ready. That includes the time from its launch until it first became Ready.

@@ -1,6 +1,6 @@
 //! Resolves overlapping upgrade phases for display.
 
-use crate::base::DynSort;
+use crate::base::{Collect, DynSort};
 
 /// A time interval as (start, end) in seconds.
 type Interval = (f64, f64);
@@ -15,7 +15,7 @@ pub(crate) fn visible_phases<P: Copy>(phases: &[(Interval, P)]) -> Vec<(Interval
         for &((from, to), _) in &sorted[index + 1..] {
             let left = parts.iter().map(|&(a, b)| (a, b.min(from)));
             let right = parts.iter().map(|&(a, b)| (a.max(to), b));
-            parts = left.chain(right).filter(|(a, b)| b > a).collect();
+            parts = left.chain(right).filter(|(a, b)| b > a).collect_vec();
         }
         shown.extend(parts.into_iter().map(|part| (part, phase)));
     }

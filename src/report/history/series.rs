@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::{DynSort, Id, Time};
+use crate::base::{Collect, DynSort, Id, Time};
 use crate::observe::trace::Trace;
 use crate::world::ids::{AppId, GroupId, PodId};
 use crate::world::messages::fact::{Fact, Loss};
@@ -24,7 +24,7 @@ pub(crate) enum ApiHealth {
 
 /// The clients' total request rate over time, in requests per second.
 pub(crate) fn request_rates(trace: &Trace) -> StepSeries<f64> {
-    trace.rates.iter().map(|(at, rate)| (at.secs_f64(), rate.micros() as f64 / 1e6)).collect()
+    trace.rates.iter().map(|(at, rate)| (at.secs_f64(), rate.micros() as f64 / 1e6)).collect_vec()
 }
 
 /// A batch of requests that were lost for the same cause.
@@ -98,7 +98,7 @@ pub(crate) fn ready_pods(trace: &Trace, since: f64) -> Vec<ReadyPodSeries> {
             counts[app.index()] += 1;
         }
     }
-    let mut steps: Vec<StepSeries<i64>> = counts.iter().map(|&n| vec![(0.0, n)]).collect();
+    let mut steps = counts.iter().map(|&n| vec![(0.0, n)]).collect_vec();
     for record in &trace.records {
         let Some((pod, ready)) = readiness_change(record.fact, &mut deleting) else { continue };
         let (Some(was), Some(&app)) = (is_ready.get_mut(pod.index()), names.app_of.get(pod)) else { continue };
@@ -113,7 +113,7 @@ pub(crate) fn ready_pods(trace: &Trace, since: f64) -> Vec<ReadyPodSeries> {
         let fewest = min_value_since(&steps, since);
         ReadyPodSeries { app: names.apps[AppId::from_index(app)].clone(), steps, max_ready: most, min_ready: fewest }
     };
-    steps.into_iter().enumerate().map(summed).collect()
+    steps.into_iter().enumerate().map(summed).collect_vec()
 }
 
 /// Whether each pod is Ready at the start of the run, inferred from its first trace event.
@@ -130,7 +130,7 @@ pub(crate) fn ready_at_start(trace: &Trace) -> Vec<bool> {
             first.get_or_insert(state);
         }
     }
-    first.into_iter().map(|first| first.unwrap_or(true)).collect()
+    first.into_iter().map(|first| first.unwrap_or(true)).collect_vec()
 }
 
 /// The pod and its new readiness, if the trace event changes it. A terminating pod never counts as ready again.
@@ -158,7 +158,7 @@ pub(crate) fn lost_request_batches(trace: &Trace) -> Vec<LostRequestBatch> {
         let to = record.at.secs_f64();
         Some(LostRequestBatch { from: since.secs_f64().min(to), to, loss, count })
     };
-    trace.records.iter().filter_map(mark).collect()
+    trace.records.iter().filter_map(mark).collect_vec()
 }
 
 /// The intervals in which requests were at risk of being dropped, merged and sorted, in seconds.
@@ -185,7 +185,7 @@ pub(crate) fn at_risk_intervals(trace: &Trace) -> Vec<(f64, f64)> {
             Some(_) | None => merged.push((from, to)),
         }
     }
-    merged.into_iter().map(|(from, to)| (from.secs_f64(), to.secs_f64())).collect()
+    merged.into_iter().map(|(from, to)| (from.secs_f64(), to.secs_f64())).collect_vec()
 }
 
 /// Appends a step. It replaces a step with the same time, and is skipped if the value is unchanged.

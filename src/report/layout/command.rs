@@ -1,5 +1,6 @@
 //! Quotes and wraps a command line so that a POSIX shell parses it back into the same words.
 
+use crate::base::Collect;
 use crate::config::escape::shell_quote;
 use crate::report::safe::{columns, escaped};
 
@@ -33,7 +34,7 @@ pub(crate) fn shell_quoted_lines(label: &str, words: &[String]) -> Vec<String> {
 
 /// Joins the shell-quoted words on one line.
 pub(crate) fn shell_quoted_line(words: &[String]) -> String {
-    words.iter().map(|word| shell_quoted_pieces(word).concat()).collect::<Vec<String>>().join(" ")
+    words.iter().map(|word| shell_quoted_pieces(word).concat()).collect_vec().join(" ")
 }
 
 /// Splits a word into quoted pieces that a shell concatenates back into the word.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value as Json, json};
 
 use super::events::is_etcd_event;
-use crate::base::{DynSort, Id};
+use crate::base::{Collect, DynSort, Id};
 use crate::observe::trace::{Record, Trace};
 use crate::report::history::api_clients::{self, ClientSeries};
 use crate::report::history::lanes::PHASES_IN_LEGEND_ORDER;
@@ -110,13 +110,16 @@ fn api_client_changes(trace: &Trace) -> Vec<Json> {
         let steps = downsample(kind.steps, trace).into_iter();
         steps.map(move |(at, is)| json!([round_to_microseconds(at), "clients", name, is.served, is.total]))
     };
-    api_clients::client_series(trace).into_iter().flat_map(told).collect()
+    api_clients::client_series(trace).into_iter().flat_map(told).collect_vec()
 }
 
 /// Changes in the Raft logs of the etcd members.
 fn raft_log_changes(trace: &Trace) -> Vec<Json> {
-    let steps: Vec<_> = trace.logs.iter().map(|(at, logs)| (at.secs_f64(), logs)).collect();
-    downsample(steps, trace).into_iter().map(|(at, logs)| json!([round_to_microseconds(at), "logs", logs])).collect()
+    let steps = trace.logs.iter().map(|(at, logs)| (at.secs_f64(), logs)).collect_vec();
+    downsample(steps, trace)
+        .into_iter()
+        .map(|(at, logs)| json!([round_to_microseconds(at), "logs", logs]))
+        .collect_vec()
 }
 
 fn node_change(at: f64, fact: &Fact, trace: &Trace) -> Option<Json> {

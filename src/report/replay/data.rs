@@ -8,7 +8,7 @@ use super::super::finding::{title, versions};
 use super::super::safe::escaped;
 use super::changes::{self, phase_index, round_to_microseconds};
 use super::{events, findings};
-use crate::base::Id;
+use crate::base::{Collect, Id};
 use crate::observe::trace::Trace;
 use crate::report::charts::palette;
 use crate::report::history::lanes::{PHASES_IN_LEGEND_ORDER, build_timeline_lanes};
@@ -139,19 +139,19 @@ pub(super) fn replay_data(outcome: &Outcome, trace: &Trace, command: &str) -> Re
     };
     ReplayData {
         head: page_header(outcome, trace, command),
-        reasons: outcome.reasons.iter().map(to_replay_reason).collect(),
-        findings: outcome.findings.iter().map(findings::finding_row).collect(),
-        safe: outcome.safe_workloads.iter().map(findings::to_replay_object).collect(),
+        reasons: outcome.reasons.iter().map(to_replay_reason).collect_vec(),
+        findings: outcome.findings.iter().map(findings::finding_row).collect_vec(),
+        safe: outcome.safe_workloads.iter().map(findings::to_replay_object).collect_vec(),
         scope: caveats::labeled_caveat_paragraphs(&outcome.caveats, outcome.verdict)
             .iter()
             .map(|(label, paragraph)| escape_control_chars(&format!("{label}: {paragraph}")))
-            .collect(),
-        next: suggested_next_steps(outcome).iter().map(|hint| escape_control_chars(hint)).collect(),
+            .collect_vec(),
+        next: suggested_next_steps(outcome).iter().map(|hint| escape_control_chars(hint)).collect_vec(),
         tables: summary_tables(outcome),
-        phases: PHASES_IN_LEGEND_ORDER.iter().map(|phase| phase.name()).collect(),
-        phase_colors: PHASES_IN_LEGEND_ORDER.iter().map(|phase| color(*phase)).collect(),
-        phase_legend: PHASES_IN_LEGEND_ORDER.iter().map(|phase| phase_with_meaning(phase.name())).collect(),
-        losses: Loss::ALL.iter().map(|loss| loss.name()).collect(),
+        phases: PHASES_IN_LEGEND_ORDER.iter().map(|phase| phase.name()).collect_vec(),
+        phase_colors: PHASES_IN_LEGEND_ORDER.iter().map(|phase| color(*phase)).collect_vec(),
+        phase_legend: PHASES_IN_LEGEND_ORDER.iter().map(|phase| phase_with_meaning(phase.name())).collect_vec(),
+        losses: Loss::ALL.iter().map(|loss| loss.name()).collect_vec(),
         start: if first < end { round_to_microseconds((first - (end - first) * 0.02).max(0.0)) } else { 0.0 },
         end: round_to_microseconds(end),
         masters: trace.masters,
@@ -160,8 +160,8 @@ pub(super) fn replay_data(outcome: &Outcome, trace: &Trace, command: &str) -> Re
         nodes: replay_nodes(trace),
         pods: if detail { replay_pods(trace) } else { Vec::new() },
         apps: replay_workloads(trace),
-        groups: trace.names.groups.iter().map(|name| escape_control_chars(name)).collect(),
-        faults: trace.names.faults.iter().map(|name| escape_control_chars(name)).collect(),
+        groups: trace.names.groups.iter().map(|name| escape_control_chars(name)).collect_vec(),
+        faults: trace.names.faults.iter().map(|name| escape_control_chars(name)).collect_vec(),
         lanes: lanes
             .iter()
             .map(|lane| {
@@ -170,15 +170,15 @@ pub(super) fn replay_data(outcome: &Outcome, trace: &Trace, command: &str) -> Re
                     .map(|((a, b), phase)| (round_to_microseconds(*a), round_to_microseconds(*b), phase_index(*phase)))
             })
             .map(Iterator::collect)
-            .collect(),
+            .collect_vec(),
         exposures: series::at_risk_intervals(trace)
             .into_iter()
             .map(|(a, b)| (round_to_microseconds(a), round_to_microseconds(b)))
-            .collect(),
+            .collect_vec(),
         loss_times: series::lost_request_batches(trace)
             .iter()
             .map(|mark| (round_to_microseconds(mark.to), mark.count))
-            .collect(),
+            .collect_vec(),
         changes: changes::state_changes(trace, detail, etcd),
         events: listed.events,
         chains: listed.causal_chains,
@@ -223,7 +223,7 @@ pub(super) fn parse_chain(chain: &[String], fallback: f64) -> Vec<CausalChainEve
         Some((Ok(at), words)) => (at, escape_control_chars(words), -1),
         Some((Err(_), _)) | None => (fallback, escape_control_chars(line), -1),
     };
-    chain.iter().map(step).collect()
+    chain.iter().map(step).collect_vec()
 }
 
 fn to_replay_reason(reason: &crate::sim::outcome::Reason) -> VerdictReason {
@@ -268,7 +268,7 @@ fn replay_nodes(trace: &Trace) -> Vec<ReplayNode> {
             pods: ready[node.index()],
         }
     };
-    trace.names.nodes.entries().map(node).collect()
+    trace.names.nodes.entries().map(node).collect_vec()
 }
 
 fn set_node_flag(flags_by_node: &mut [bool], node: NodeId) {
@@ -285,7 +285,7 @@ fn replay_pods(trace: &Trace) -> Vec<ReplayPod> {
         node: trace.hosts.get(pod).copied().flatten().map_or(-1, |node| i64::from(node.0)),
         first: first[pod.index()],
     };
-    trace.names.pods.entries().map(pod).collect()
+    trace.names.pods.entries().map(pod).collect_vec()
 }
 
 fn replay_workloads(trace: &Trace) -> Vec<ReplayWorkload> {
@@ -304,11 +304,11 @@ fn replay_workloads(trace: &Trace) -> Vec<ReplayWorkload> {
         ready: ready.steps.first().map_or(0, |(_, count)| *count),
         proxies,
     };
-    ready.into_iter().zip(proxies).map(app).collect()
+    ready.into_iter().zip(proxies).map(app).collect_vec()
 }
 
 fn summary_tables(outcome: &Outcome) -> Vec<ReplaySummaryTable> {
-    let row = |cells: &[&str]| cells.iter().map(|cell| (*cell).to_owned()).collect::<Vec<_>>();
+    let row = |cells: &[&str]| cells.iter().map(|cell| (*cell).to_owned()).collect_vec();
     let share = |(name, share): (&String, &Share)| {
         vec![escape_control_chars(name), count(share.sent), count(share.lost), format!("{:.3} s", share.exposed_s)]
     };

@@ -6,7 +6,7 @@ use serde_json::{Value as Json, json};
 
 use super::super::safe::escaped;
 use super::changes::round_to_microseconds;
-use crate::base::{CollectBTreeMap, CollectBTreeSet};
+use crate::base::Collect;
 use crate::observe::tell;
 use crate::observe::trace::{Record, Trace};
 use crate::world::ids::NodeId;
@@ -120,11 +120,10 @@ pub(super) fn event_list(trace: &Trace, include_pods: bool, include_etcd: bool) 
     };
     // Only a few thousand of possibly millions of trace events are listed, so record only whether each has a
     // description.
-    let has_description: Vec<bool> = trace.records.iter().map(|record| !words(record).is_empty()).collect();
+    let has_description = trace.records.iter().map(|record| !words(record).is_empty()).collect_vec();
     let chained = causal_chains(trace);
     let wanted = select_records_to_list(trace, &has_description, include_pods, &chained);
-    let places: BTreeMap<usize, usize> =
-        wanted.iter().enumerate().map(|(place, record)| (*record, place)).collect_map();
+    let places = wanted.iter().enumerate().map(|(place, record)| (*record, place)).collect_map();
     let nearest = nearest_listed_index_by_event(trace, &places);
     let event = |record: &usize| {
         let of = &trace.records[*record];
@@ -141,14 +140,14 @@ pub(super) fn event_list(trace: &Trace, include_pods: bool, include_etcd: bool) 
     };
     let described = has_description.into_iter().filter(|has| *has).count();
     EventList {
-        events: wanted.iter().map(event).collect(),
+        events: wanted.iter().map(event).collect_vec(),
         causal_chains: chained
             .into_iter()
             .filter_map(|(record, chain)| {
-                let chain = chain.iter().filter_map(|record| places.get(record).copied()).collect();
+                let chain = chain.iter().filter_map(|record| places.get(record).copied()).collect_vec();
                 Some((*places.get(&record)?, chain))
             })
-            .collect(),
+            .collect_map(),
         omitted_count: described - wanted.len(),
     }
 }
@@ -169,7 +168,7 @@ fn select_records_to_list(
     include_pods: bool,
     causal_chains: &BTreeMap<usize, Vec<usize>>,
 ) -> BTreeSet<usize> {
-    let mut wanted: BTreeSet<usize> = causal_chains.values().flatten().copied().collect_set();
+    let mut wanted = causal_chains.values().flatten().copied().collect_set();
     wanted.retain(|record| has_description[*record]);
     let mut by_kind: BTreeMap<ReplayEventCategory, Vec<usize>> = BTreeMap::new();
     for (place, record) in trace.records.iter().enumerate().filter(|(place, _)| has_description[*place]) {
@@ -219,8 +218,7 @@ const NO_CAUSE_EVENT_INDEX: u32 = u32::MAX;
 /// has one.
 fn nearest_listed_index_by_event(trace: &Trace, list_index_by_record: &BTreeMap<usize, usize>) -> Vec<u32> {
     // Records are in time order, so the map keeps the last record of each simulation event.
-    let own: BTreeMap<u64, usize> =
-        list_index_by_record.iter().map(|(record, place)| (trace.records[*record].event, *place)).collect_map();
+    let own = list_index_by_record.iter().map(|(record, place)| (trace.records[*record].event, *place)).collect_map();
     let mut nearest = vec![NO_CAUSE_EVENT_INDEX; trace.parents.len()];
     let mut own = own.into_iter().peekable();
     // An event has a higher number than the event that scheduled it, so its parent is already resolved.

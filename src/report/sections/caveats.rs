@@ -1,6 +1,7 @@
 //! The lines under a verdict that state its scope: unsimulated input, assumed values and problems that predate the
 //! upgrade.
 
+use crate::base::Collect;
 use crate::import::FACTS_FILE;
 use crate::report::figures::counted;
 use crate::report::layout::page::Page;
@@ -72,7 +73,7 @@ pub(crate) fn labeled_caveat_paragraphs(caveats: &Caveats, verdict: Verdict) -> 
         caveats.gaps.iter().filter(|gap| gap.accepted).map(|gap| ("Accepted gap", gap.message_with_location()));
     let assumed = caveats.assumptions.iter().filter_map(Assumption::warning).map(|warning| ("Assumed", warning));
     let notes = non_decisive_caveat_notes(caveats, verdict).into_iter().map(|note| ("Scope", note));
-    open.chain(accepted).chain(assumed).chain(notes).collect()
+    open.chain(accepted).chain(assumed).chain(notes).collect_vec()
 }
 
 /// One line each on the assumed values that do not change the verdict, the number of workloads with clients, and the
@@ -84,7 +85,7 @@ fn non_decisive_caveat_notes(caveats: &Caveats, verdict: Verdict) -> Vec<String>
         Some(name) => format!("{} {} (change with --strategy)", assumption.id, name.trim_matches('"')),
         None => assumption.id.to_owned(),
     };
-    let mut topics: Vec<String> = quiet.map(topic).collect();
+    let mut topics = quiet.map(topic).collect_vec();
     topics.dedup();
     if !topics.is_empty() {
         let has_facts = caveats.assumptions.iter().any(|assumption| assumption.fact.is_some());
@@ -105,8 +106,7 @@ fn non_decisive_caveat_notes(caveats: &Caveats, verdict: Verdict) -> Vec<String>
         Coverage { .. } => {}
     }
     if verdict == Verdict::Refuted && !caveats.gaps.is_empty() {
-        let ids: Vec<&str> =
-            caveats.gaps.iter().take(MAX_LISTED_UNSIMULATED_INPUT_IDS).map(|gap| gap.id.as_str()).collect();
+        let ids = caveats.gaps.iter().take(MAX_LISTED_UNSIMULATED_INPUT_IDS).map(|gap| gap.id.as_str()).collect_vec();
         let more = if caveats.gaps.len() > MAX_LISTED_UNSIMULATED_INPUT_IDS { " and more" } else { "" };
         let gaps = counted(caveats.gaps.len() as u64, "gap");
         notes

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::winner::{most_frequent_failure, signed_duration};
+use crate::base::Collect;
 use crate::prove::compare::{Comparison, FinalState, Pair, Row};
 use crate::prove::drawn::Ending;
 use crate::prove::risk::Chance;
@@ -96,17 +97,22 @@ fn build_column<T>(
     placeholder: &str,
     cell_text: impl Fn(&T) -> Option<String>,
 ) -> Option<MetricColumn> {
-    let cells: Vec<Option<String>> = items.iter().map(cell_text).collect();
+    let cells = items.iter().map(cell_text).collect_vec();
     cells.iter().any(Option::is_some).then(|| MetricColumn {
         short_heading: short,
         long_heading: long,
         definition: (!meaning.is_empty()).then_some(meaning),
-        cells: cells.into_iter().map(|cell_text| cell_text.unwrap_or_else(|| placeholder.to_owned())).collect(),
+        cells: cells.into_iter().map(|cell_text| cell_text.unwrap_or_else(|| placeholder.to_owned())).collect_vec(),
     })
 }
 
 fn build_table<const N: usize>(title: &'static str, note: &str, columns: [Option<MetricColumn>; N]) -> MetricTable {
-    MetricTable { title, note: note.to_owned(), first_row_index: 0, columns: columns.into_iter().flatten().collect() }
+    MetricTable {
+        title,
+        note: note.to_owned(),
+        first_row_index: 0,
+        columns: columns.into_iter().flatten().collect_vec(),
+    }
 }
 
 /// The median duration, or how the upgrade ends if it never completes.
@@ -257,7 +263,7 @@ impl MetricTable {
     /// The table's note and the definitions of its columns. `heading` gives the name to use for each column.
     pub(crate) fn legend(&self, heading: fn(&MetricColumn) -> &'static str) -> String {
         let definitions = self.columns.iter().filter_map(|it| Some(format!("\"{}\" {}.", heading(it), it.definition?)));
-        definitions.chain([self.note.clone()]).collect::<Vec<_>>().join(" ").trim_end().to_owned()
+        definitions.chain([self.note.clone()]).collect_vec().join(" ").trim_end().to_owned()
     }
 
     /// Appends the columns of another table that has the same rows.
@@ -270,7 +276,7 @@ impl MetricTable {
     pub(crate) fn rows(&self) -> impl Iterator<Item = (usize, Vec<&str>)> {
         let rows = 0..self.columns.first().map_or(0, |column| column.cells.len());
         rows.map(|row| {
-            (self.first_row_index + row, self.columns.iter().map(|column| column.cells[row].as_str()).collect())
+            (self.first_row_index + row, self.columns.iter().map(|column| column.cells[row].as_str()).collect_vec())
         })
     }
 }
@@ -299,12 +305,12 @@ pub(crate) fn labeled_assumptions(comparison: &Comparison) -> Vec<(&'static str,
     let settings = comparison.settings.iter().map(|setting| ("Set", setting.clone()));
     let shared = comparison.shared_infrastructure.iter().map(|note| ("Shared", note.clone()));
     let kinds = (!comparison.fault_kinds.is_empty()).then(|| ("Faults", comparison.fault_kinds.join(", ")));
-    settings.chain(kinds).chain(shared).chain(warned.into_iter().map(warning)).collect()
+    settings.chain(kinds).chain(shared).chain(warned.into_iter().map(warning)).collect_vec()
 }
 
 /// Lines that explain a variant's result. An indented line belongs to the line before it.
 pub(crate) fn variant_detail_lines(row: &Row, seeds: u64) -> Vec<String> {
-    let mut lines: Vec<String> = row.mechanism.iter().map(|line| timed(line)).collect();
+    let mut lines = row.mechanism.iter().map(|line| timed(line)).collect_vec();
     for (fault, missed) in &row.faults_missed {
         lines.push(format!("fault missed on {missed} of {}: {fault}", counted(seeds, "seed")));
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::base::Collect;
 use crate::report::figures::{count, counted, listed};
 use crate::report::layout::page::{Page, Tone};
 use crate::report::safe::{columns, escaped};
@@ -47,7 +48,7 @@ pub(crate) fn affected_workload_count_text(outcome: &Outcome) -> Option<String> 
         let subject = if index == 0 { counted(number as u64, "workload") } else { count(number as u64) };
         format!("{subject} {}", if number == 1 { one } else { many })
     };
-    Some(parts.into_iter().filter(|(number, ..)| *number > 0).enumerate().map(part).collect::<Vec<_>>().join(", "))
+    Some(parts.into_iter().filter(|(number, ..)| *number > 0).enumerate().map(part).collect_vec().join(", "))
 }
 
 /// Prints the findings, which must be sorted worst first.
@@ -136,8 +137,7 @@ fn print_group(page: &mut Page, group: &[&Finding], shown: usize, listing: Findi
             format!("{}: {}{}", finding.object.qualified(), finding.problem, lost_requests_suffix(finding, listing));
         print_title_with_location(page, Tone::Dim, "        - ", &title, finding);
         if !finding.affects.is_empty() && first.severity == Severity::Outage && shown > MAX_FINDINGS_LISTED_PER_CAUSE {
-            let named: Vec<&str> =
-                finding.affects.iter().take(MAX_FINDINGS_LISTED_PER_CAUSE).map(String::as_str).collect();
+            let named = finding.affects.iter().take(MAX_FINDINGS_LISTED_PER_CAUSE).map(String::as_str).collect_vec();
             let more = if finding.affects.len() > MAX_FINDINGS_LISTED_PER_CAUSE { ", among others" } else { "" };
             page.paragraph("          ", &format!("also affects {}{more}", listed(&named)));
         }

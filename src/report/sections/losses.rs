@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use crate::base::DynSort;
+use crate::base::{Collect, DynSort};
 use crate::report::figures::{count, counted, expected, length};
 use crate::report::layout::page::Page;
 use crate::report::safe::padded;
@@ -52,16 +52,15 @@ fn describe_cause(cause: &str) -> &'static str {
 
 /// The causes that lost at least one request, sorted by the number lost, highest first.
 fn loss_causes_by_count_descending(lost_by_cause: &BTreeMap<String, u64>) -> Vec<(&str, u64)> {
-    let mut causes: Vec<(&str, u64)> =
-        lost_by_cause.iter().filter(|&(_, &lost)| lost > 0).map(|(cause, &lost)| (cause.as_str(), lost)).collect();
+    let mut causes =
+        lost_by_cause.iter().filter(|&(_, &lost)| lost > 0).map(|(cause, &lost)| (cause.as_str(), lost)).collect_vec();
     causes.dyn_sort_by_key(|&(cause, lost)| (Reverse(lost), cause));
     causes
 }
 
 /// Prints the workloads or client groups that lost requests or were at risk, those with the most losses first.
 fn print_loss_breakdown(page: &mut Page, heading: &str, shares: &BTreeMap<String, Share>) {
-    let mut hit: Vec<(&String, &Share)> =
-        shares.iter().filter(|(_, share)| share.lost > 0 || share.exposed_s > 0.0).collect();
+    let mut hit = shares.iter().filter(|(_, share)| share.lost > 0 || share.exposed_s > 0.0).collect_vec();
     hit.dyn_sort_by_key(|(name, share)| (Reverse(share.lost), (*name).clone()));
     for (index, (name, share)) in hit.iter().take(MAX_LOSS_BREAKDOWN_ROWS).enumerate() {
         let before = if index == 0 { heading } else { "" };

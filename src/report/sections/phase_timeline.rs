@@ -1,6 +1,7 @@
 //! Text timeline of an upgrade. Each node or node group gets one line: label, start time, duration and a bar of phase
 //! letters.
 
+use crate::base::Collect;
 use crate::report::figures::{clock, length};
 use crate::report::history::overlap::visible_phases;
 use crate::report::safe::padded;
@@ -124,8 +125,8 @@ pub(crate) fn phase_bars(steps: &[Step], end: f64) -> Vec<PhaseBar<'_>> {
         units[place].is_unfinished |= step.end_s.is_none();
     }
     for unit in &mut units {
-        let phases: Vec<_> = unit.phases.iter().map(|&(phase, from, to)| ((from, to), phase)).collect();
-        unit.phases = visible_phases(&phases).into_iter().map(|((from, to), phase)| (phase, from, to)).collect();
+        let phases = unit.phases.iter().map(|&(phase, from, to)| ((from, to), phase)).collect_vec();
+        unit.phases = visible_phases(&phases).into_iter().map(|((from, to), phase)| (phase, from, to)).collect_vec();
     }
     // Omit bars of zero length, such as a node pool's health check that passed immediately.
     units.retain(|unit| unit.is_unfinished || unit.end() > unit.start());

@@ -1,6 +1,7 @@
 //! Text for a proof's verdict at each number of faults, and for its flaws and residual risks (avoidable and unavoidable
 //! harm from faults).
 
+use crate::base::Collect;
 use crate::prove::Proof;
 use crate::prove::levels::Level;
 use crate::prove::risk::{Chance, FailureRate, Fix, Measure, Risk, Trigger};
@@ -118,11 +119,11 @@ pub(crate) fn print_residual_risks(page: &mut Page, proof: &Proof) {
 
 /// The labelled paragraphs that describe a flaw (avoidable harm from a fault).
 pub(crate) fn flaw_detail_paragraphs(flaw: &Risk) -> Vec<(&'static str, String)> {
-    let kinds: Vec<&str> =
-        flaw.by_fault.iter().take(MAX_FAULT_KINDS_LISTED_PER_FLAW).map(|trigger| trigger.kind.as_str()).collect();
+    let kinds =
+        flaw.by_fault.iter().take(MAX_FAULT_KINDS_LISTED_PER_FLAW).map(|trigger| trigger.kind.as_str()).collect_vec();
     let more =
         flaw.by_fault.len().checked_sub(MAX_FAULT_KINDS_LISTED_PER_FLAW + 1).map(|more| format!("{} more", more + 1));
-    let kinds = listed(&kinds.into_iter().chain(more.as_deref()).collect::<Vec<_>>());
+    let kinds = listed(&kinds.into_iter().chain(more.as_deref()).collect_vec());
     let all = [
         (FILE_LOCATION_LABEL, flaw.location.clone().unwrap_or_default()),
         ("line", flaw.runbook.as_ref().map(ToString::to_string).unwrap_or_default()),
@@ -132,7 +133,7 @@ pub(crate) fn flaw_detail_paragraphs(flaw: &Risk) -> Vec<(&'static str, String)>
         ("window", vulnerable_time_window_text(flaw).unwrap_or_default()),
         ("fix", flaw.fix.as_ref().map(fix_text).unwrap_or_default()),
     ];
-    all.into_iter().filter(|(_, text)| !text.is_empty()).collect()
+    all.into_iter().filter(|(_, text)| !text.is_empty()).collect_vec()
 }
 
 fn fix_text(fix: &Fix) -> String {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::{CollectBTreeMap, Version};
+use crate::base::{Collect, Version};
 use crate::observe::trace::Trace;
 use crate::report::figures::{clock, counted};
 use crate::report::finding::versions;
@@ -51,7 +51,7 @@ fn node_group_name(trace: &Trace, node: NodeId) -> Option<&str> {
 /// The version of each node that is running and registered at the end of the run. Nodes that exist from the start
 /// have version `initial` until they register again.
 fn final_versions(trace: &Trace, initial: Version) -> BTreeMap<NodeId, Version> {
-    let mut registered: BTreeMap<NodeId, Version> = trace.names.nodes.ids().map(|node| (node, initial)).collect_map();
+    let mut registered = trace.names.nodes.ids().map(|node| (node, initial)).collect_map();
     let mut off: BTreeSet<NodeId> = BTreeSet::new();
     for record in &trace.records {
         match record.fact {
@@ -101,7 +101,7 @@ pub(crate) fn print_versions_section(page: &mut Page, trace: &Trace) {
             version_progress_text(*version, arrivals, behind)
         };
         // A node that registers again with the old version has not been upgraded, so leave that version out.
-        let steps: Vec<String> = arrivals.iter().filter(|(version, _)| **version > from).map(told).collect();
+        let steps = arrivals.iter().filter(|(version, _)| **version > from).map(told).collect_vec();
         let steps = if steps.is_empty() { format!("no node reached {to}") } else { steps.join("; ") };
         page.paragraph(&format!("  {}  ", padded(name, 14)), &steps);
     }

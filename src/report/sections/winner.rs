@@ -1,5 +1,6 @@
 //! The recommendation of a comparison: the winner and why it wins, or why there is none.
 
+use crate::base::Collect;
 use crate::prove::compare::{Comparison, DifferenceKind, Row};
 use crate::prove::drawn::Ending;
 use crate::prove::ranking::{Difference, Figure, NoWinner, Tie};
@@ -68,7 +69,7 @@ pub(crate) fn ranking_reason_sentences(comparison: &Comparison) -> Vec<String> {
 /// Warnings about anything that could make the ranking of the variants misleading.
 pub(crate) fn ranking_warnings(comparison: &Comparison) -> Vec<String> {
     let names = |keep: fn(&Row) -> bool| {
-        let labels: Vec<&str> = comparison.rows.iter().filter(|row| keep(row)).map(|row| row.label.as_str()).collect();
+        let labels = comparison.rows.iter().filter(|row| keep(row)).map(|row| row.label.as_str()).collect_vec();
         match labels.len() {
             0 => None,
             1..=MAX_VARIANTS_LISTED_BY_NAME if labels.iter().all(|label| !label.contains(',')) => Some(listed(&labels)),
@@ -102,7 +103,7 @@ pub(crate) fn ranking_warnings(comparison: &Comparison) -> Vec<String> {
     });
     let partial =
         comparison.fault_invariants.as_ref().map(|laws| format!("The runs with faults check only {}.", listed(laws)));
-    [missed, skipped, unmeasured, partial, defaults, ignored].into_iter().flatten().collect()
+    [missed, skipped, unmeasured, partial, defaults, ignored].into_iter().flatten().collect_vec()
 }
 
 fn seeds_phrase(matching_seeds: u64, total_seeds: u64) -> String {
@@ -140,7 +141,7 @@ fn variant_result_phrase(row: &Row, seeds: u64) -> String {
 }
 
 fn violated_objectives(row: &Row) -> String {
-    listed(&row.violations.keys().collect::<Vec<_>>())
+    listed(&row.violations.keys().collect_vec())
 }
 
 /// The most frequent ending other than completion.
@@ -223,7 +224,7 @@ fn describe_tie(comparison: &Comparison, tie: &Tie) -> String {
     let label = comparison.rows.iter().rfind(|row| row.name == tie.name).map_or(&tie.name, |row| &row.label);
     let reason =
         tie.ranked_by.as_ref().map_or_else(|| "all ranking criteria are equal".to_owned(), describe_insignificant_lead);
-    let differs: Vec<String> = tie.differs.iter().filter_map(describe_significant_difference).collect();
+    let differs = tie.differs.iter().filter_map(describe_significant_difference).collect_vec();
     let differs = if differs.is_empty() { String::new() } else { format!(" It {}.", listed(&differs)) };
     format!("{label} is tied with it: {reason}.{differs}")
 }

@@ -1,6 +1,7 @@
 //! Terminal report of `advise`: the verdict with the changes, the changes by workload, and the remaining problems.
 
 use super::text::Style;
+use crate::base::Collect;
 use crate::base::words::abbreviated_list;
 use crate::prove::advise::{Advice, Came, Needed};
 use crate::report::figures::{about, count, counted, length};
@@ -10,7 +11,7 @@ use crate::report::layout::page::{Page, Tone, clamp_width};
 use crate::report::safe;
 use crate::report::sections::caveats;
 use crate::report::sections::finding_list::{self, FindingListOptions};
-use crate::sim::findings::{Finding, ObjectName};
+use crate::sim::findings::ObjectName;
 use crate::sim::outcome::{LIMIT, Verdict};
 
 const MAX_WORKLOADS_LISTED_BY_NAME: usize = 8;
@@ -34,7 +35,7 @@ pub fn render_within(advice: &Advice, style: &Style, columns: usize) -> String {
             page.heading("CHANGE", about);
             finding_list::print_findings_section(
                 &mut page,
-                &fixes.iter().map(|fix| &fix.finding).collect::<Vec<_>>(),
+                &fixes.iter().map(|fix| &fix.finding).collect_vec(),
                 FINDING_LIST_OPTIONS,
             );
         }
@@ -106,11 +107,7 @@ fn print_remaining_problems(page: &mut Page, advice: &Advice) {
     if !advice.remains.is_empty() {
         page.heading("REMAINS", "problems that no tested change fixes");
     }
-    finding_list::print_findings_section(
-        page,
-        &advice.findings.iter().collect::<Vec<&Finding>>(),
-        FINDING_LIST_OPTIONS,
-    );
+    finding_list::print_findings_section(page, &advice.findings.iter().collect_vec(), FINDING_LIST_OPTIONS);
     for limit in advice.remains.iter().filter(|remains| remains.of == LIMIT) {
         page.paragraph("  ", &limit.why);
     }
@@ -120,7 +117,7 @@ fn print_application_changes(page: &mut Page, workloads: &[ObjectName]) {
     if workloads.is_empty() {
         return;
     }
-    let names: Vec<String> = workloads.iter().map(ObjectName::qualified).collect();
+    let names = workloads.iter().map(ObjectName::qualified).collect_vec();
     page.heading("APPLICATION", "what manifests cannot fix");
     page.paragraph(
         "  ",
@@ -160,8 +157,8 @@ fn print_change_effects(page: &mut Page, changes: &[Needed]) {
 pub fn next(advice: &Advice) -> Vec<String> {
     const MAX_SUMMARIZED_PROBLEMS: usize = 3;
     let fixes = advice.fixes.iter().map(|fix| &fix.finding).chain(&advice.findings);
-    let mut lines: Vec<String> =
-        fixes.take(MAX_SUMMARIZED_PROBLEMS).map(|it| format!("{}. Fix: {}.", it.title(), it.fix)).collect();
+    let mut lines =
+        fixes.take(MAX_SUMMARIZED_PROBLEMS).map(|it| format!("{}. Fix: {}.", it.title(), it.fix)).collect_vec();
     let result = if advice.holds() { "holds" } else { "still fails" };
     if !advice.changes.is_empty() {
         lines.push(format!(
@@ -169,5 +166,5 @@ pub fn next(advice: &Advice) -> Vec<String> {
             counted(advice.changes.len() as u64, "change")
         ));
     }
-    lines.into_iter().map(|line| safe::escaped(&line).into_owned()).collect()
+    lines.into_iter().map(|line| safe::escaped(&line).into_owned()).collect_vec()
 }

@@ -1,8 +1,8 @@
 //! Students' lab progress for a terminal: one line for each lab, or for each student if the labs are in subfolders.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use crate::base::{CollectBTreeSet, DynSort};
+use crate::base::{Collect, DynSort};
 use crate::lab::{Progress, State, StudentProgressRow, builtin};
 use crate::report::layout::look::Look;
 use crate::report::layout::page::{Page, Tone};
@@ -13,7 +13,7 @@ const STUDENT_NAME_WIDTH_COLUMNS: usize = 16;
 
 /// Renders the progress in all lab folders.
 pub fn page(class: &[Progress], look: impl Into<Look>) -> String {
-    lab_progress_overview(&class.iter().map(StudentProgressRow::from).collect::<Vec<_>>(), look.into())
+    lab_progress_overview(&class.iter().map(StudentProgressRow::from).collect_vec(), look.into())
 }
 
 /// Renders all rows, followed by the problems that kept some of them from being graded.
@@ -33,7 +33,7 @@ pub(crate) fn lab_progress_overview(rows: &[StudentProgressRow], look: Look) -> 
 }
 
 fn print_pass_counts_per_lab(rows: &[StudentProgressRow], page: &mut Page) {
-    let mut rows: Vec<&StudentProgressRow> = rows.iter().filter(|row| row.name.is_some()).collect();
+    let mut rows = rows.iter().filter(|row| row.name.is_some()).collect_vec();
     rows.dyn_sort_by_key(|row| (row.progress.lab, &row.progress.folder));
     for StudentProgressRow { progress, title, .. } in rows {
         let number = progress.lab.map(|number| number.to_string()).unwrap_or_default();
@@ -52,14 +52,14 @@ struct LabColumn<'a> {
 /// The columns of the progress table: the built-in labs (omitted if the class uses only custom labs), followed by the
 /// custom labs under the headings A, B and so on.
 fn table_columns(rows: &[StudentProgressRow]) -> Vec<LabColumn<'_>> {
-    let custom: BTreeSet<&str> =
+    let custom =
         rows.iter().filter(|row| row.progress.lab.is_none()).filter_map(|row| row.name.as_deref()).collect_set();
     let shows_builtin = custom.is_empty() || rows.iter().any(|row| row.progress.lab.is_some());
     let builtin = builtin::all_labs().iter().filter(|_| shows_builtin);
     let letters = ('A'..='Z').cycle().enumerate().map(|(index, letter)| letter.to_string().repeat(index / 26 + 1));
     (builtin.map(|lab| LabColumn { heading: lab.id(), lab_number: lab.number, lab_name: &lab.name }))
         .chain(letters.zip(custom).map(|(heading, name)| LabColumn { heading, lab_number: None, lab_name: name }))
-        .collect()
+        .collect_vec()
 }
 
 fn print_progress_per_student(rows: &[StudentProgressRow], page: &mut Page) {
@@ -82,7 +82,7 @@ fn print_progress_per_student(rows: &[StudentProgressRow], page: &mut Page) {
                 .filter(|row| row.progress.lab == lab.lab_number && row.name.as_deref() == Some(lab.lab_name));
             attempts.map(|row| row.progress.state).min()
         };
-        let states: Vec<Option<State>> = labs.iter().map(best).collect();
+        let states = labs.iter().map(best).collect_vec();
         let signs: String = states.iter().map(|state| format!("{:>3}", state.map_or(" ", state_symbol))).collect();
         let passed = states.iter().filter(|state| **state == Some(State::Passed)).count();
         let fits = columns(student) <= STUDENT_NAME_WIDTH_COLUMNS;

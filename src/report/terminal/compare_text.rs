@@ -1,5 +1,6 @@
 //! Terminal report of `compare`: the recommendation, tables of metrics, and an explanation for each variant.
 
+use crate::base::Collect;
 use crate::prove::compare::Comparison;
 use crate::report::layout::command;
 use crate::report::layout::look::DEFAULT_TERMINAL_COLUMNS;
@@ -30,10 +31,10 @@ pub fn within(found: &Comparison, columns: usize, color: bool) -> String {
         content::same_seed_comparison_table(found),
     ];
     let figures = tables.iter().map(|table| column_widths(table).iter().sum::<usize>()).max().unwrap_or_default();
-    let mut names: Vec<String> = found.rows.iter().map(|row| safe::escaped(&row.label).into_owned()).collect();
+    let mut names = found.rows.iter().map(|row| safe::escaped(&row.label).into_owned()).collect_vec();
     // Names are never truncated: if a name does not fit beside the metrics, the tables refer to a numbered list.
     if names.iter().any(|name| SPACES_BETWEEN_COLUMNS + safe::columns(name) + figures > columns) {
-        names = (1..=names.len()).map(|rank| format!("#{rank}")).collect();
+        names = (1..=names.len()).map(|rank| format!("#{rank}")).collect_vec();
         print_ranking(&mut page, found, &names);
     }
     for table in tables.iter().filter(|table| !table.columns.is_empty()) {
@@ -81,7 +82,7 @@ fn column_widths(table: &MetricTable) -> Vec<usize> {
     let widest = |column: &content::MetricColumn| {
         column.cells.iter().map(String::len).fold(column.short_heading.len(), usize::max)
     };
-    table.columns.iter().map(|column| widest(column) + SPACES_BETWEEN_COLUMNS).collect()
+    table.columns.iter().map(|column| widest(column) + SPACES_BETWEEN_COLUMNS).collect_vec()
 }
 
 fn print_table(page: &mut Page, table: &MetricTable, names: &[String]) {
@@ -92,11 +93,7 @@ fn print_table(page: &mut Page, table: &MetricTable, names: &[String]) {
         format!("  {}{cells}", padded(name, name_width))
     };
     page.heading(&table.title.to_uppercase(), "");
-    page.styled_line(
-        Tone::Dim,
-        &line("", &table.columns.iter().map(|column| column.short_heading).collect::<Vec<_>>()),
-        "",
-    );
+    page.styled_line(Tone::Dim, &line("", &table.columns.iter().map(|column| column.short_heading).collect_vec()), "");
     table.rows().for_each(|(index, cells)| page.line(&line(&names[index], &cells)));
     page.paragraph("  ", &table.legend(|column| column.short_heading));
 }

@@ -1,6 +1,7 @@
 //! Terminal report of `explain`: causal chains, with each effect below its cause and the source of the modelled
 //! behaviour.
 
+use crate::base::Collect;
 use crate::prove::explain::Step;
 use crate::report::figures::timed;
 use crate::report::layout::look::Look;
@@ -15,7 +16,7 @@ pub fn render(outcome: &Outcome, chains: &[(Reason, Vec<Step>)], look: impl Into
     if chains.is_empty() {
         page.styled_line(Tone::Success, "nothing to explain: ", &format!("no invariant was violated ({about})"));
     }
-    let findings: Vec<_> = outcome.findings.iter().filter(|finding| !finding.chain.is_empty()).collect();
+    let findings = outcome.findings.iter().filter(|finding| !finding.chain.is_empty()).collect_vec();
     for finding in findings.iter().filter(|finding| finding.workload.is_some() && !chains.is_empty()) {
         page.styled_paragraph(Tone::Failure, &format!("{}: ", finding.severity.name()), &finding.title());
         page.paragraph("  ", &finding.description());

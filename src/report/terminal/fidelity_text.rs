@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::DynSort;
+use crate::base::{Collect, DynSort};
 use crate::fidelity::report::{Coverage, Family, Fidelity, Figure, PublicCase, Setting, Totals, Verdict};
 use crate::fidelity::row::{Aspect, Unit};
 use crate::report::figures::counted;
@@ -127,13 +127,13 @@ const fn verdict_label(verdict: Verdict) -> &'static str {
 /// wide.
 fn format_measured_values(row: &Figure) -> String {
     let judged = row.measured.iter().zip(&row.judged).filter(|(_, judged)| **judged).map(|(value, _)| *value);
-    let mut values: Vec<Option<f64>> = judged.collect();
+    let mut values = judged.collect_vec();
     if values.is_empty() {
         values.clone_from(&row.measured);
     }
     // Events that never occurred sort last, as in the statistical test.
     values.dyn_sort_by(|one, other| one.unwrap_or(f64::INFINITY).total_cmp(&other.unwrap_or(f64::INFINITY)));
-    let each: Vec<String> = values.iter().map(|value| format_value(*value, row.unit)).collect();
+    let each = values.iter().map(|value| format_value(*value, row.unit)).collect_vec();
     let list = each.join(" ");
     match (each.first(), each.last()) {
         (Some(_), Some(_)) if columns(&list) <= MEASURED_VALUES_COLUMN_WIDTH => list,

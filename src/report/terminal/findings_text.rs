@@ -1,5 +1,6 @@
 //! Terminal report of the findings of a scenario's static checks.
 
+use crate::base::Collect;
 use crate::prove::checks::Finding;
 use crate::report::layout::look::DEFAULT_TERMINAL_COLUMNS;
 use crate::report::layout::page::{Page, clamp_width};
@@ -55,8 +56,8 @@ pub(in crate::report) fn print_findings(page: &mut Page, findings: &[Finding]) {
     for Shared { finding, other_workloads: others } in shared(findings) {
         page.paragraph("  note: ", &format!("{} ({})", finding.message, finding.rule));
         if !others.is_empty() {
-            let names: Vec<String> =
-                others.iter().take(MAX_WORKLOADS_LISTED_PER_FINDING).map(|name| format!("`{name}`")).collect();
+            let names =
+                others.iter().take(MAX_WORKLOADS_LISTED_PER_FINDING).map(|name| format!("`{name}`")).collect_vec();
             let more = match others.len().saturating_sub(MAX_WORKLOADS_LISTED_PER_FINDING) {
                 0 => String::new(),
                 more => format!(" and {more} more"),

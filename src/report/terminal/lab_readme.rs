@@ -1,5 +1,6 @@
 //! The instructions of a lab, as the README in a student's directory.
 
+use crate::base::Collect;
 use crate::lab::{ANSWERS_FILE, EditablePart, LabDefinition, RUNBOOK_FILE, SCENARIO_FILE};
 use crate::report::layout::look::DEFAULT_TERMINAL_COLUMNS;
 use crate::report::safe::wrapped;
@@ -31,7 +32,7 @@ fn wrap_paragraph(text: &str) -> String {
 }
 
 fn code_block(text: &str) -> String {
-    text.lines().map(|line| format!("    {line}")).collect::<Vec<_>>().join("\n")
+    text.lines().map(|line| format!("    {line}")).collect_vec().join("\n")
 }
 
 fn editable_files_markdown(lab: &LabDefinition) -> String {

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use super::lab_readme::render_lab_readme;
+use crate::base::Collect;
 use crate::lab::{
     Checked, Grade, Hint, Lab, LabDefinition, LabWithDefects, RUNBOOK_FILE, SCENARIO_FILE, builtin, changes,
     reference_answers_file,
@@ -107,7 +108,7 @@ pub(crate) fn render_grade(lab: &LabDefinition, grade: &Grade, dir: &Path, look:
     }
     if !grade.passed() && !lab.hints.is_empty() {
         let dir = (dir != Path::new(".")).then(|| dir.to_string_lossy().into_owned());
-        let words: Vec<String> = ["rollproof", "lab", "hint"].map(str::to_owned).into_iter().chain(dir).collect();
+        let words = ["rollproof", "lab", "hint"].map(str::to_owned).into_iter().chain(dir).collect_vec();
         page.paragraph("  ", &format!("For a hint, run: {}", shell_quoted_line(&words)));
     }
     page.finish()
@@ -153,7 +154,7 @@ pub(crate) fn render_solutions(labs: &[LabWithDefects], look: Look) -> String {
             // commands.
             let lines = match lab.starting_files.get(file).filter(|_| file != RUNBOOK_FILE) {
                 Some(start) => changes(start, solved),
-                None => solved.lines().map(str::to_owned).collect(),
+                None => solved.lines().map(str::to_owned).collect_vec(),
             };
             if file != SCENARIO_FILE {
                 page.line(&format!("  {file}:"));

@@ -2,6 +2,7 @@
 
 use super::findings_text;
 use super::text::Style;
+use crate::base::Collect;
 use crate::prove::Proof;
 use crate::prove::checks::NO_CLIENTS;
 use crate::prove::counterexample::Counterexample;
@@ -32,7 +33,7 @@ pub fn render_within(proof: &Proof, style: &Style, columns: usize) -> String {
     if !proof.findings.is_empty() {
         page.blank_line();
         let listing = FindingListOptions { shows_lost_requests: false, lists_all: false };
-        finding_list::print_findings_section(&mut page, &proof.findings.iter().collect::<Vec<_>>(), listing);
+        finding_list::print_findings_section(&mut page, &proof.findings.iter().collect_vec(), listing);
     }
     risk_text::print_flaws(&mut page, proof);
     risk_text::print_residual_risks(&mut page, proof);

@@ -1,6 +1,6 @@
 //! Terminal report of a run: the verdict, lost requests and their causes, the course of the upgrade, and next steps.
 
-use crate::base::DynSort;
+use crate::base::{Collect, DynSort};
 use crate::observe::trace::Trace;
 use crate::report::figures::{clock, counted, instant, length};
 use crate::report::finding::finding;
@@ -86,7 +86,7 @@ fn reproduce_command(outcome: &Outcome, style: &Style) -> Vec<String> {
         return style.command.clone();
     }
     let words = ["rollproof", "run", &outcome.scenario.name, "--strategy", &outcome.strategy, "--seed"];
-    words.iter().map(|&word| word.to_owned()).chain([outcome.seed.to_string()]).collect()
+    words.iter().map(|&word| word.to_owned()).chain([outcome.seed.to_string()]).collect_vec()
 }
 
 fn print_verdict(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>) {
@@ -116,7 +116,7 @@ fn print_findings(page: &mut Page, outcome: &Outcome, read: Read) {
         outcome.caveats.assumptions.iter().any(|assumed| assumed.id == AssumptionTopic::RequestRate.id());
     let listing = FindingListOptions { shows_lost_requests: !is_rate_assumed, lists_all: read == Read::File };
     page.blank_line();
-    finding_list::print_findings_section(page, &outcome.findings.iter().collect::<Vec<_>>(), listing);
+    finding_list::print_findings_section(page, &outcome.findings.iter().collect_vec(), listing);
     let has_scope = caveats::is_section_printed(&outcome.caveats, &outcome.existing_problems, outcome.verdict);
     if has_scope || !(outcome.presets.is_empty() && outcome.never_struck.is_empty() && outcome.faults_fired.is_empty())
     {
@@ -191,11 +191,11 @@ fn print_phase_bars(page: &mut Page, outcome: &Outcome) {
     }
     page.append_omitted_count("  ", left_out, "");
     let used = |phase: &str| upgrade.steps.iter().any(|step| step.phase == phase);
-    let key: Vec<String> = PHASE_LETTERS
+    let key = PHASE_LETTERS
         .iter()
         .filter(|(phase, _)| used(phase))
         .map(|(phase, letter)| format!("{letter}={}", phase_timeline::phase_with_meaning(phase)))
-        .collect();
+        .collect_vec();
     page.paragraph("  phases: ", &key.join(", "));
 }
 
@@ -264,7 +264,7 @@ fn print_replicated_applications(page: &mut Page, outcome: &Outcome) {
                 length(figures.no_leader_s)
             )
         });
-        page.paragraph(&format!("  {name}: "), &quorum.into_iter().chain(leader).collect::<Vec<_>>().join("; "));
+        page.paragraph(&format!("  {name}: "), &quorum.into_iter().chain(leader).collect_vec().join("; "));
     }
     page.append_omitted_count("  ", outcome.applications.len().saturating_sub(MAX_LISTED_REPLICATED_APPS), "");
 }
@@ -294,10 +294,10 @@ fn print_pod_moves(page: &mut Page, outcome: &Outcome) {
         n => format!("; one pod moved {n} times"),
     };
     page.heading("PODS", &format!("{}{most}", counted(pods.moves, "pod move")));
-    let mut fewest: Vec<(&String, u64)> = pods.min_ready.iter().map(|(app, &ready)| (app, ready)).collect();
+    let mut fewest = pods.min_ready.iter().map(|(app, &ready)| (app, ready)).collect_vec();
     fewest.dyn_sort_by_key(|&(app, ready)| (ready, app));
-    let shown: Vec<String> =
-        fewest.iter().take(MAX_LISTED_WORKLOADS).map(|(app, ready)| format!("{} {ready}", escaped(app))).collect();
+    let shown =
+        fewest.iter().take(MAX_LISTED_WORKLOADS).map(|(app, ready)| format!("{} {ready}", escaped(app))).collect_vec();
     if !shown.is_empty() {
         page.paragraph("  minimum ready pods: ", &shown.join(", "));
         page.append_omitted_count("  ", fewest.len().saturating_sub(MAX_LISTED_WORKLOADS), " workloads");

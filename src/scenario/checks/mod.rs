@@ -10,7 +10,7 @@ use super::platform::pool::ParsedPool;
 use super::upgrade::strategy::Chosen;
 use super::workload::apis;
 use super::workload::app::ParsedApp;
-use crate::base::IntOrPercent;
+use crate::base::{Collect, IntOrPercent};
 use crate::config::{Diagnostics, Place, Problem, Table, ValueKind, code};
 use crate::strategy::checks::setting_checks::{check_settings, is_zero};
 use crate::strategy::{Target, cluster_api_refuses};
@@ -298,7 +298,7 @@ fn check_workload_is_reachable(input: &ValidationInput<'_, '_>, app: &ParsedApp<
 fn check_pods_fit_on_a_node(input: &ValidationInput<'_, '_>, app: &ParsedApp<'_>, problems: &Diagnostics) {
     let plane = &input.spec.control_plane;
     let suited = input.spec.pools.entries().filter(|(id, _)| input.spec.suits(&app.spec, Some(*id)));
-    let mut machines: Vec<(u32, u32)> = suited.map(|(_, pool)| (pool.cpu, pool.memory)).collect();
+    let mut machines = suited.map(|(_, pool)| (pool.cpu, pool.memory)).collect_vec();
     if input.spec.suits(&app.spec, None) {
         machines.push((plane.cpu, plane.memory));
     }

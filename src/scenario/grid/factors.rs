@@ -1,6 +1,7 @@
 //! Reads the dimensions of a comparison grid from `[[variant]]`, `--strategies` and `--vary`.
 
 use super::{Factor, MAX_VARIANTS, Request};
+use crate::base::Collect;
 use crate::config::{Diagnostics, Override, Place, Problem, Sources, code};
 use crate::scenario::RunbookFile;
 use crate::scenario::variant::{VARIANT_TABLE_KEY, VariantOverride, VariantTable};
@@ -28,7 +29,7 @@ pub(super) struct AxisValue {
 
 impl ComparisonAxis {
     pub(super) fn to_factor(&self) -> Factor {
-        Factor { name: self.name.clone(), values: self.values.iter().map(|level| level.value.clone()).collect() }
+        Factor { name: self.name.clone(), values: self.values.iter().map(|level| level.value.clone()).collect_vec() }
     }
 }
 
@@ -71,7 +72,7 @@ pub(super) fn read_comparison_axes(
         reject_variant_with_strategy(&variant_tables, problems);
     }
     let sizes = [variant_tables.len(), strategies].into_iter().chain(keys.iter().map(|(_, values)| values.len()));
-    if !is_grid_size_within_limit(&sizes.filter(|size| *size > 0).collect::<Vec<_>>(), problems) {
+    if !is_grid_size_within_limit(&sizes.filter(|size| *size > 0).collect_vec(), problems) {
         return Vec::new();
     }
     let of_table = |it: VariantTable| AxisValue::with_name(&it.name, it.strategy.map(|(name, _)| name), it.changes);
@@ -81,14 +82,14 @@ pub(super) fn read_comparison_axes(
     let mut axes = vec![
         ComparisonAxis {
             name: VARIANT_TABLE_KEY.to_owned(),
-            values: variant_tables.into_iter().map(of_table).collect(),
+            values: variant_tables.into_iter().map(of_table).collect_vec(),
         },
-        ComparisonAxis { name: "strategy".to_owned(), values: strategies.collect() },
+        ComparisonAxis { name: "strategy".to_owned(), values: strategies.collect_vec() },
     ];
-    let paths: Vec<&str> = keys.iter().map(|(path, _)| *path).collect();
+    let paths = keys.iter().map(|(path, _)| *path).collect_vec();
     for (path, values) in &keys {
         let short = last_key_if_unambiguous(path, &paths);
-        let levels = values.iter().map(|value| axis_value_for_key(path, short, value, sources, problems)).collect();
+        let levels = values.iter().map(|value| axis_value_for_key(path, short, value, sources, problems)).collect_vec();
         axes.push(ComparisonAxis { name: (*path).to_owned(), values: levels });
     }
     axes.retain(|axis| !axis.values.is_empty());
@@ -145,7 +146,7 @@ fn reject_variant_with_strategy(variant_tables: &[VariantTable], problems: &Diag
 fn is_grid_size_within_limit(axis_lengths: &[usize], problems: &Diagnostics) -> bool {
     let total = axis_lengths.iter().fold(1_usize, |total, size| total.saturating_mul(*size));
     if total > MAX_VARIANTS {
-        let product = axis_lengths.iter().map(usize::to_string).collect::<Vec<_>>().join(" x ");
+        let product = axis_lengths.iter().map(usize::to_string).collect_vec().join(" x ");
         let message = format!("the grid has {product} variants, but a comparison is limited to {MAX_VARIANTS}");
         let help = "use fewer values, or vary the keys in separate comparisons";
         problems.report(Problem::error(code::TOO_MUCH, message, Place::Nowhere).help(help));

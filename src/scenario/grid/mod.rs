@@ -2,7 +2,7 @@
 
 mod factors;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
@@ -11,7 +11,7 @@ use super::load::{MUTUALLY_EXCLUSIVE_KEY_GROUPS, ScenarioSources, validate_and_b
 use super::settings::presets;
 use super::upgrade::strategy;
 use super::{Refused, Scenario, cloud, infrastructure, more_load, variant};
-use crate::base::CollectBTreeSet;
+use crate::base::Collect;
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Override, Place, Problem, SourceId, Sources, Table, Value, ValueKind, code};
 use crate::strategy::runbook::RUNBOOK_COMMANDS_SETTING_KEY;
@@ -108,12 +108,12 @@ pub fn expand(base: &Scenario, request: &Request) -> Result<(Grid, Vec<Scenario>
     if problems.has_errors() {
         return Err(Refused::new(sources, problems));
     }
-    let mut drafts: Vec<UnvalidatedVariant> = axis_index_combinations(&axes)
+    let mut drafts = axis_index_combinations(&axes)
         .into_iter()
         .map(|levels| build_unvalidated_variant(base, &root, &axes, levels, &mut sources))
-        .collect();
+        .collect_vec();
     reject_unused_settings(&drafts, request_start);
-    let mut roots: Vec<&mut Table> = drafts.iter_mut().map(|draft| &mut draft.root).collect();
+    let mut roots = drafts.iter_mut().map(|draft| &mut draft.root).collect_vec();
     let shared_infrastructure = infrastructure::apply_common_cloud_provider(base, &mut roots);
     let (mut cells, mut scenarios, mut errors) = (Vec::new(), Vec::new(), Vec::new());
     for UnvalidatedVariant { description: mut cell, root, problems, ignored_key_locations: ignored } in drafts {
@@ -121,7 +121,7 @@ pub fn expand(base: &Scenario, request: &Request) -> Result<(Grid, Vec<Scenario>
             Ok(scenario) => {
                 let inherited = base.warnings.problems.iter().filter(|problem| problem.code == code::UNKNOWN_KEY);
                 let own = scenario.warnings.problems.iter().filter(|problem| !ignored.contains(&problem.place));
-                cell.warnings = inherited.chain(own).map(|problem| problem.message.clone()).collect();
+                cell.warnings = inherited.chain(own).map(|problem| problem.message.clone()).collect_vec();
                 scenarios.push(scenario);
             }
             Err(refused) => errors.push((cell.name.clone(), refused.problems().sorted())),
@@ -133,7 +133,7 @@ pub fn expand(base: &Scenario, request: &Request) -> Result<(Grid, Vec<Scenario>
     }
     number_duplicate_names(&mut cells);
     Ok((
-        Grid { factors: axes.iter().map(ComparisonAxis::to_factor).collect(), cells, shared_infrastructure },
+        Grid { factors: axes.iter().map(ComparisonAxis::to_factor).collect_vec(), cells, shared_infrastructure },
         scenarios,
     ))
 }
@@ -143,7 +143,7 @@ fn axis_index_combinations(axes: &[ComparisonAxis]) -> Vec<Vec<usize>> {
     let start = if axes.is_empty() { Vec::new() } else { vec![Vec::new()] };
     axes.iter().fold(start, |chosen, axis| {
         let extended = |levels: Vec<usize>| (0..axis.values.len()).map(move |next| [&levels[..], &[next]].concat());
-        chosen.into_iter().flat_map(extended).collect()
+        chosen.into_iter().flat_map(extended).collect_vec()
     })
 }
 
@@ -154,7 +154,7 @@ fn build_unvalidated_variant(
     value_indices: Vec<usize>,
     sources: &mut Sources,
 ) -> UnvalidatedVariant {
-    let chosen: Vec<&AxisValue> = axes.iter().zip(&value_indices).map(|(axis, level)| &axis.values[*level]).collect();
+    let chosen = axes.iter().zip(&value_indices).map(|(axis, level)| &axis.values[*level]).collect_vec();
     let changes = || chosen.iter().flat_map(|level| &level.changes);
     let (mut root, problems) = (shared_table.clone(), Diagnostics::new());
     for change in changes() {
@@ -164,7 +164,7 @@ fn build_unvalidated_variant(
     let before = strategy_key_locations(&root);
     let selected = chosen.iter().find_map(|level| level.strategy.as_deref());
     apply_selected_strategy(base, &mut root, selected, sources, &problems);
-    let warned: BTreeSet<Place> = problems.sorted().iter().map(|problem| problem.place).collect_set();
+    let warned = problems.sorted().iter().map(|problem| problem.place).collect_set();
     let after = strategy_key_locations(&root);
     let (ignored, places): (Vec<String>, Vec<Place>) =
         before.into_iter().filter(|(path, place)| !after.contains_key(path) && warned.contains(place)).unzip();
@@ -180,12 +180,12 @@ fn build_unvalidated_variant(
         .filter(|(key, _)| key.name != RUNBOOK_COMMANDS_SETTING_KEY)
         .map(|(key, value)| format!("strategy.{}={}", key.name, printed_value(value)));
     let others = changes().map(|change| change.text.clone()).filter(|text| !text.starts_with("strategy"));
-    let join = |part: fn(&AxisValue) -> &str| chosen.iter().map(|level| part(level)).collect::<Vec<_>>().join(", ");
+    let join = |part: fn(&AxisValue) -> &str| chosen.iter().map(|level| part(level)).collect_vec().join(", ");
     let cell = Cell {
         name: join(|level| &level.name),
         label: join(|level| &level.label),
         levels: value_indices,
-        settings: of_strategy.chain(others).collect(),
+        settings: of_strategy.chain(others).collect_vec(),
         ignored,
         warnings: Vec::new(),
     };
@@ -242,8 +242,7 @@ fn unknown_setting_error(message: String, place: Place) -> Problem {
 
 /// Reports the request's settings that no variant uses.
 fn reject_unused_settings(variants: &[UnvalidatedVariant], request_start: SourceId) {
-    let used: BTreeSet<String> =
-        variants.iter().flat_map(|draft| strategy_key_locations(&draft.root).into_keys()).collect_set();
+    let used = variants.iter().flat_map(|draft| strategy_key_locations(&draft.root).into_keys()).collect_set();
     for draft in variants {
         for (path, place) in draft.description.ignored.iter().zip(&draft.ignored_key_locations) {
             if matches!(place, Place::At(source, _) if *source > request_start) && !used.contains(path) {

@@ -2,7 +2,7 @@
 
 use super::layout::ParsedNodeGroup;
 use super::pool_records::{INSTANCE_PRESETS, NODE_GROUP_PRESETS, NODE_POOL_TABLE};
-use crate::base::{Id, Span};
+use crate::base::{Collect, Id, Span};
 use crate::config::{Diagnostics, Item, Place, Problem, code};
 use crate::scenario::cloud::Cloud;
 use crate::scenario::context::{ReadContext, toml_string_literal};
@@ -88,14 +88,14 @@ pub(crate) fn read_node_pools(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec
 pub(crate) fn build_zone_rebalancer(pools: &[ParsedPool]) -> ZoneRebalancer {
     let rebalanced = pools.iter().enumerate().filter(|(_, pool)| pool.spec.group.rebalance);
     ZoneRebalancer::new(
-        rebalanced.map(|(index, pool)| (PoolId::from_index(index), pool.rebalance_drain_timeout)).collect(),
+        rebalanced.map(|(index, pool)| (PoolId::from_index(index), pool.rebalance_drain_timeout)).collect_map(),
     )
 }
 
 /// The pools that have a price, each with that price. Warns if only some of the upgraded pools have a price.
 pub(crate) fn collect_pool_prices(pools: &[ParsedPool], problems: &Diagnostics) -> Vec<(PoolId, f64)> {
     let priced = |(index, pool): (usize, &ParsedPool)| Some((PoolId::from_index(index), pool.price?));
-    let prices: Vec<(PoolId, f64)> = pools.iter().enumerate().filter_map(priced).collect();
+    let prices = pools.iter().enumerate().filter_map(priced).collect_vec();
     for pool in pools.iter().filter(|pool| !prices.is_empty() && pool.spec.upgrade && pool.price.is_none()) {
         let message =
             format!("node pool `{}` has no `{PRICE_PER_HOUR_KEY}`, so the cost omits its extra nodes", pool.spec.name);

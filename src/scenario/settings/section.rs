@@ -1,5 +1,6 @@
 //! Definitions and parsed values of scenario tables: regular settings, optional settings and presets.
 
+use crate::base::Collect;
 use crate::config::{Diagnostics, Entry, Item, Place, Problem, Reader, Table, Values, code, nearest, resolved};
 use crate::scenario::cloud::PresetNameAndSource;
 
@@ -94,7 +95,7 @@ impl TableValues {
     /// Reads every setting of `section`. The caller must finish the reader.
     pub(crate) fn read(section: &'static TableDefinition, reader: &mut Reader<'_>) -> TableValues {
         let values = crate::config::read(section.entry, reader);
-        let optionals = section.optionals.iter().map(|optional| optional.read(reader)).collect();
+        let optionals = section.optionals.iter().map(|optional| optional.read(reader)).collect_vec();
         TableValues { values, optionals }
     }
 
@@ -204,8 +205,7 @@ impl PresetCatalog {
     }
 
     fn find_preset(&self, item: &Item<'_>) -> Option<&'static TableDefinition> {
-        let names: Vec<(&str, &'static TableDefinition)> =
-            self.presets.iter().map(|section| (section.entry.name, *section)).collect();
+        let names = self.presets.iter().map(|section| (section.entry.name, *section)).collect_vec();
         item.choice(&names)
     }
 }
@@ -240,7 +240,7 @@ pub(crate) fn find_name_index_or_report<'n>(
         let message = format!("`{}`: there is no {kind_noun} `{name}`", item.path());
         let help = match nearest(name, known_names.clone()) {
             Some(meant) => format!("did you mean `{meant}`?"),
-            None => match known_names.take(6).map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ") {
+            None => match known_names.take(6).map(|name| format!("`{name}`")).collect_vec().join(", ") {
                 none if none.is_empty() => format!("the scenario defines no {kind_noun}"),
                 names => format!("known names include {names}"),
             },

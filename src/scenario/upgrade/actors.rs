@@ -1,5 +1,6 @@
 //! `[[actor]]`: other automation that runs during the upgrade, such as an autoscaler or descheduler.
 
+use crate::base::Collect;
 use crate::config::{Item, Problem, Reader, Values, code, resolved};
 use crate::scenario::context::{ReadContext, toml_string_literal};
 use crate::strategy::Actor;
@@ -24,7 +25,7 @@ impl Beside {
 
 /// Reads all `[[actor]]` tables, which describe automation that runs during the upgrade, such as an autoscaler.
 pub(crate) fn read_actors(ctx: &mut ReadContext<'_>, item: &Item<'_>, spec: &Spec) -> Vec<Beside> {
-    item.tables().into_iter().filter_map(|reader| read_background_actor(ctx, reader, spec)).collect()
+    item.tables().into_iter().filter_map(|reader| read_background_actor(ctx, reader, spec)).collect_vec()
 }
 
 fn read_background_actor(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>, spec: &Spec) -> Option<Beside> {
@@ -54,7 +55,7 @@ fn find_actor_or_report(ctx: &ReadContext<'_>, item: &Item<'_>, name: &str) -> O
             let help = match unknown.nearest {
                 Some(meant) => format!("did you mean `{meant}`?"),
                 None => {
-                    let names: Vec<String> = CATALOG.iter().map(|actor| format!("`{}`", actor.entry.name)).collect();
+                    let names = CATALOG.iter().map(|actor| format!("`{}`", actor.entry.name)).collect_vec();
                     format!("available actors: {}", names.join(", "))
                 }
             };

@@ -3,7 +3,7 @@
 //! `target = "each"` creates one fault per possible target. With `at` they all fire together, as a common-cause
 //! failure; with `every` each target fails independently.
 
-use crate::base::{Ratio, Span, Time};
+use crate::base::{Collect, Ratio, Span, Time};
 use crate::config::quantity::{LONGEST, span};
 use crate::config::{Item, Problem, Reader, code, resolved};
 use crate::fault::{Aim, FaultEntry, FaultSpec, PlanUnit, Target, Trigger};
@@ -115,7 +115,7 @@ pub(crate) fn read_fault(
     ctx.resolved_toml.write_lines(&resolved(&values));
     let (FaultTiming { trigger, upgrade_progress: share }, lasting) = (trigger?, lasting?);
     let one = |target: Target| FaultSpec { kind, values: values.clone(), target, trigger, lasting };
-    Some((targets?.into_iter().map(one).collect(), share))
+    Some((targets?.into_iter().map(one).collect_vec(), share))
 }
 
 fn find_fault_kind_or_report(ctx: &ReadContext<'_>, item: &Item<'_>, name: &str) -> Option<&'static FaultEntry> {
@@ -126,7 +126,7 @@ fn find_fault_kind_or_report(ctx: &ReadContext<'_>, item: &Item<'_>, name: &str)
                 Some(meant) => format!("did you mean `{meant}`?"),
                 None => {
                     let all = ctx.custom_catalog.all_faults();
-                    let names: Vec<String> = all.map(|kind| format!("`{}`", kind.entry.name)).collect();
+                    let names = all.map(|kind| format!("`{}`", kind.entry.name)).collect_vec();
                     format!("available fault kinds: {}", names.join(", "))
                 }
             };

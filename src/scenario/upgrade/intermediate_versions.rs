@@ -1,6 +1,6 @@
 //! `strategy.hops` and `strategy.hop_nodes`: the intermediate versions of an upgrade across several minor versions.
 
-use crate::base::Version;
+use crate::base::{Collect, Version};
 use crate::config::{Place, Problem, Reader, ValueKind, code};
 use crate::scenario::context::ReadContext;
 use crate::strategy::{Refusal, each_minor, walk_check};
@@ -34,13 +34,13 @@ pub(in crate::scenario) fn read_intermediate_versions(ctx: &mut ReadContext<'_>,
             Some(()) => UpgradePath::EachMinor,
             None => UpgradePath::Direct,
         },
-        Some(_) => UpgradePath::Listed(hops.items().iter().filter_map(|item| item.version()).collect()),
+        Some(_) => UpgradePath::Listed(hops.items().iter().filter_map(|item| item.version()).collect_vec()),
     };
     match &way {
         UpgradePath::Direct => {}
         UpgradePath::EachMinor => ctx.resolved_toml.write_line("hops = \"each-minor\""),
         UpgradePath::Listed(listed) => {
-            let listed: Vec<String> = listed.iter().map(|version| format!("\"{version}\"")).collect();
+            let listed = listed.iter().map(|version| format!("\"{version}\"")).collect_vec();
             ctx.resolved_toml.write_line(&format!("hops = [{}]", listed.join(", ")));
         }
     }
@@ -104,7 +104,7 @@ pub(in crate::scenario) fn pair_with_etcd_versions(
 ) -> Vec<(Version, Version)> {
     let between = hops.iter().take(hops.len().saturating_sub(1));
     let (least, most) = (control_plane.etcd.from, control_plane.etcd.to.max(control_plane.etcd.from));
-    between.map(|version| (*version, etcd_version_for(*version).clamp(least, most))).collect()
+    between.map(|version| (*version, etcd_version_for(*version).clamp(least, most))).collect_vec()
 }
 
 /// The first etcd 3.5 release that repairs the stale membership data that breaks an upgrade to 3.6. Source: etcd blog,
@@ -126,7 +126,7 @@ pub(in crate::scenario) fn check_etcd_upgrade(
         .into_iter()
         .chain(control_plane.hops.iter().map(|(_, etcd)| *etcd))
         .chain([control_plane.etcd.to]);
-    let steps: Vec<Version> = steps.collect();
+    let steps = steps.collect_vec();
     for pair in steps.windows(2) {
         let (from, to) = (pair[0], pair[1]);
         if from.major == to.major && to.minor > from.minor + 1 {

@@ -1,7 +1,7 @@
 //! `[objective]`: the limits that an upgrade is checked against. `[limits]`: the maximum length of a simulation run.
 
 use super::strategy::Chosen;
-use crate::base::{DynSort, Span};
+use crate::base::{Collect, DynSort, Span};
 use crate::config::constructors::{count_setting, duration_setting, nonzero_duration_setting, setting, table_entry};
 use crate::config::quantity::LONGEST;
 use crate::config::{Item, Kind, Problem, Setting, code};
@@ -289,8 +289,8 @@ fn objective_with_faults(
     };
     // Omit a default `max_exposed`: an explicit value would replace the limit derived from the run without an upgrade.
     let lines = objective_entries(&objective).into_iter().filter(|(key, _)| *key != EXPOSED_KEY || given(EXPOSED_KEY));
-    let lines: Vec<String> =
-        lines.map(|(key, value)| format!("{key} = {value}{}", default_source_comment(given(key)))).collect();
+    let lines =
+        lines.map(|(key, value)| format!("{key} = {value}{}", default_source_comment(given(key)))).collect_vec();
     ctx.resolved_toml.write_table(&format!("[objective.faults.{fault_count}]"), &lines);
     write_resolved_invariants(ctx, &objective, invariants.is_some());
     objective
@@ -335,7 +335,7 @@ fn objective_from_fields(fields: &TableValues, invariant_names: Option<Vec<&'sta
             "may-stop-safely" => Completion::MayStopSafely,
             _ => Completion::MustComplete,
         },
-        laws: invariant_names.unwrap_or_else(|| laws::CATALOG.iter().map(laws::Law::name).collect()),
+        laws: invariant_names.unwrap_or_else(|| laws::CATALOG.iter().map(laws::Law::name).collect_vec()),
     }
 }
 
@@ -351,13 +351,13 @@ fn objective_without_faults(
         Some(EXPOSED_KEY) if objective.max_exposed.is_none() => format!("{EXPOSED_KEY} = \"{NO_LIMIT_KEYWORD}\""),
         Some(_) | None => line,
     });
-    ctx.resolved_toml.write_table("[objective]", &lines.collect::<Vec<_>>());
+    ctx.resolved_toml.write_table("[objective]", &lines.collect_vec());
     write_resolved_invariants(ctx, &objective, laws_given);
     objective
 }
 
 fn write_resolved_invariants(ctx: &mut ReadContext<'_>, objective: &Objective, is_set_in_scenario: bool) {
-    let names: Vec<String> = objective.laws.iter().map(|law| toml_string_literal(law)).collect();
+    let names = objective.laws.iter().map(|law| toml_string_literal(law)).collect_vec();
     ctx.resolved_toml.write_line(&format!(
         "laws = [{}]{}",
         names.join(", "),

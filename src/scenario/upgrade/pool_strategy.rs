@@ -3,7 +3,7 @@
 use serde_json::{Map, Value as Json, json};
 
 use super::strategy::Chosen;
-use crate::base::Id;
+use crate::base::{Collect, Id};
 use crate::config::{Diagnostics, Item, Key, Problem, Table, Value, ValueKind, Values, code, nearest, resolved};
 use crate::scenario::context::{ReadContext, closed_object_schema, json_schema_properties, toml_string_literal};
 use crate::scenario::platform::pool::ParsedPool;
@@ -114,7 +114,7 @@ fn select_pool_upgrade_tool(
 }
 
 fn backticked_tool_names<'t>(tools: impl Iterator<Item = &'t PerPoolUpgradeTool>) -> String {
-    tools.map(|tool| format!("`{}`", tool.name())).collect::<Vec<_>>().join(", ")
+    tools.map(|tool| format!("`{}`", tool.name())).collect_vec().join(", ")
 }
 
 impl PoolStrategies {
@@ -129,7 +129,7 @@ impl PoolStrategies {
                 values: own.effective_settings(strategy),
             })
         };
-        let pools: Vec<PoolStrategy> = pools.iter().enumerate().filter_map(own).collect();
+        let pools = pools.iter().enumerate().filter_map(own).collect_vec();
         (!pools.is_empty()).then_some(PoolStrategies { cluster_tool: cluster, pools })
     }
 
@@ -220,7 +220,7 @@ pub(crate) fn pool_strategy_json_schema() -> Json {
             all.entry(key).or_insert(schema);
         }
     }
-    let tools: Vec<&str> = PER_POOL_UPGRADE_TOOLS.iter().map(PerPoolUpgradeTool::name).collect();
+    let tools = PER_POOL_UPGRADE_TOOLS.iter().map(PerPoolUpgradeTool::name).collect_vec();
     let about = "The tool that upgrades this node pool. Defaults to strategy.name.";
     all.insert("name".to_owned(), json!({ "type": "string", "enum": tools, "description": about }));
     let mut schema = closed_object_schema(Json::Object(all), &[]);

@@ -1,7 +1,7 @@
 //! `[strategy]`: the upgrade strategy and its settings. Also applies `--strategy`, which replaces it.
 
 use super::intermediate_versions::{self, Hops};
-use crate::base::Span;
+use crate::base::{Collect, Span};
 use crate::config::printed::printed_value;
 use crate::config::{
     Diagnostics, Entry, Item, Override, Place, Problem, Reader, Severity, Sources, Table, ValueKind, Values, code,
@@ -102,7 +102,7 @@ pub(crate) fn read_strategy_table(ctx: &mut ReadContext<'_>, item: &Item<'_>, po
         if let Some(given) = stages.value() {
             ctx.resolved_toml.write_line(&format!("{UPGRADE_PLAN_STAGES_KEY} = {}", printed_value(given)));
         }
-        let pools: Vec<&str> = pools.iter().map(|pool| pool.spec.name.as_str()).collect();
+        let pools = pools.iter().map(|pool| pool.spec.name.as_str()).collect_vec();
         toml::plan(&values, &stages, &pools)
     });
     Chosen { entry, values, plan, hops, goals: Vec::new() }
@@ -123,7 +123,7 @@ pub(crate) fn find_strategy_or_report(
                 Some(meant) => format!("did you mean `{meant}`?"),
                 None => {
                     let all = ctx.custom_catalog.all_strategies();
-                    let names: Vec<String> = all.map(|entry| format!("`{}`", entry.entry.name)).collect();
+                    let names = all.map(|entry| format!("`{}`", entry.entry.name)).collect_vec();
                     format!("available strategies: {}", names.join(", "))
                 }
             };
@@ -152,7 +152,7 @@ pub(crate) fn replace_scenario_strategy(
     if let (Ok(entry), Some(ValueKind::Table(table))) =
         (custom_catalog.find_strategy(name), root.get_mut("strategy").map(|value| &mut value.kind))
     {
-        let all: Vec<&Entry> = custom_catalog.all_strategies().map(|strategy| strategy.entry).collect();
+        let all = custom_catalog.all_strategies().map(|strategy| strategy.entry).collect_vec();
         table.entries.retain(|(key, _)| {
             let ignored = is_other_strategy_key(&key.name, entry.entry, &all);
             if ignored {

@@ -1,7 +1,7 @@
 //! `app.NAME.uses_apis`: deprecated API versions that a workload calls, and warnings if the upgrade removes them.
 
 use super::app::ParsedApp;
-use crate::base::Version;
+use crate::base::{Collect, Version};
 use crate::config::{Diagnostics, Item, Problem, code, nearest};
 use crate::scenario::context::ReadContext;
 use crate::world::behaviour::removed_apis::{REMOVED_APIS, RemovedApi, removed_api};
@@ -28,7 +28,7 @@ pub(crate) fn read_used_apis(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<
         }
     }
     if !uses.is_empty() {
-        let names: Vec<String> = uses.iter().map(|api| format!("\"{}\"", api.name)).collect();
+        let names = uses.iter().map(|api| format!("\"{}\"", api.name)).collect_vec();
         ctx.resolved_toml.write_line(&format!("uses_apis = [{}]", names.join(", ")));
     }
     uses

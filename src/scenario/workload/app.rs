@@ -9,7 +9,7 @@ use super::network::{CNI_PROXY_ADDON_NAME, ParsedWorkloadNetwork};
 use super::pdb::{self, ParsedPdb};
 use super::rollout_records::{DAEMON_SET_ROLLOUT_TABLE, DEPLOYMENT_ROLLOUT_TABLE, STATEFUL_SET_ROLLOUT_TABLE};
 use super::service_balancer_records::{GENERIC_LB_PRESET_TABLE, SERVICE_LOAD_BALANCER_PRESETS};
-use crate::base::{DynSort, Id, Rate};
+use crate::base::{Collect, DynSort, Id, Rate};
 use crate::config::printed::printed_key;
 use crate::config::quantity::is_label;
 use crate::config::{Item, Key, Place, Problem, Reader, ValueKind, Values, code};
@@ -81,7 +81,7 @@ pub(crate) fn read_workloads<'a>(
 
 /// Resolves each HPA's `metrics` key to a workload, and reports unknown names.
 fn resolve_hpa_metrics_servers(ctx: &ReadContext<'_>, apps: &mut [ParsedApp<'_>]) {
-    let names: Vec<String> = apps.iter().map(|app| app.spec.name.clone()).collect();
+    let names = apps.iter().map(|app| app.spec.name.clone()).collect_vec();
     for app in apps {
         let Some((name, place)) = &app.hpa_metrics_provider else { continue };
         let found = names.iter().position(|known| known == name).map(AppId::from_index);
@@ -110,8 +110,8 @@ fn read_hpa(
     let values = &fields.values;
     ctx.resolved_toml
         .write_line(&format!("# {header}.hpa: omitted keys use the defaults of kubernetes pkg/apis/autoscaling/v2"));
-    let texts: Vec<String> =
-        fields.to_toml_lines().iter().map(|line| strip_default_comment(line).trim_end().to_owned()).collect();
+    let texts =
+        fields.to_toml_lines().iter().map(|line| strip_default_comment(line).trim_end().to_owned()).collect_vec();
     ctx.resolved_toml.write_line(&format!("hpa = {{ {} }}", texts.join(", ")));
     let (min, max) = (values.count("min") as u32, values.count("max") as u32);
     if min > max {
@@ -173,7 +173,7 @@ fn read_app<'a>(
     if sidecar.is_given() {
         apply_sidecar_shutdown(&mut spec, ctx, &header, &sidecar);
     }
-    (spec.pool, spec.more_pools) = (own_pools.first().copied(), own_pools.into_iter().skip(1).collect());
+    (spec.pool, spec.more_pools) = (own_pools.first().copied(), own_pools.into_iter().skip(1).collect_vec());
     (spec.balancer, spec.rollout) = (balancer, rollout);
     (spec.flaw, spec.router) = (read_bad_release_settings(&flaw), router);
     spec.volume = volume;
@@ -229,8 +229,7 @@ fn read_eligible_pools(
     let find = |(name, item): (&String, &Item<'_>)| {
         find_name_index_or_report(ctx.problems, item, name, "node pool", known.clone())
     };
-    let mut found: Vec<PoolId> =
-        values.names("pool").iter().zip(&items).filter_map(find).map(PoolId::from_index).collect();
+    let mut found = values.names("pool").iter().zip(&items).filter_map(find).map(PoolId::from_index).collect_vec();
     found.dyn_sort();
     found
 }
@@ -249,7 +248,7 @@ fn read_probe(ctx: &mut ReadContext<'_>, header: &str, name: &str, item: &Item<'
     ctx.resolved_toml.write_line(&format!(
         "# {header}.{name}: omitted keys use the defaults of kubernetes pkg/apis/core/v1/defaults.go"
     ));
-    let texts: Vec<String> = fields.to_toml_lines().iter().map(|line| strip_default_comment(line)).collect();
+    let texts = fields.to_toml_lines().iter().map(|line| strip_default_comment(line)).collect_vec();
     ctx.resolved_toml.write_line(&format!("{name} = {{ {} }}", texts.join(", ")));
     Some(ProbeSpec {
         initial_delay: values.span("initial_delay"),
@@ -290,7 +289,7 @@ fn read_volume(ctx: &mut ReadContext<'_>, header: &str, kind: WorkloadKind, item
         return None;
     }
     let fields = TableValues::read_rejecting_unknown_keys(&VOLUME_TABLE, item.table_or(FEATURE_DISABLED_KEYWORD)?);
-    let texts: Vec<String> = fields.to_toml_lines().iter().map(|line| strip_default_comment(line)).collect();
+    let texts = fields.to_toml_lines().iter().map(|line| strip_default_comment(line)).collect_vec();
     ctx.resolved_toml.write_line(&format!("volume = {{ {} }}", texts.join(", ")));
     if matches!(kind, WorkloadKind::DaemonSet { .. }) {
         let message = format!(

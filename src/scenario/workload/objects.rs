@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde::Serialize;
 use serde_json::{Value as Json, json};
 
-use crate::base::CollectBTreeMap;
+use crate::base::Collect;
 use crate::config::{Problem, Reader, ValueKind, code};
 use crate::scenario::Scenario;
 use crate::scenario::context::ReadContext;

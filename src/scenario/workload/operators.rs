@@ -1,12 +1,10 @@
 //! `[app.NAME.replication]`, `[app.NAME.operator]` and a webhook's `evictions`: replicated applications and their
 //! operators.
 
-use std::collections::BTreeMap;
-
 use serde_json::{Value as Json, json};
 
 use super::app::ParsedApp;
-use crate::base::{CollectBTreeMap, DynSort, Id, Span};
+use crate::base::{Collect, DynSort, Id, Span};
 use crate::config::printed::printed_key;
 use crate::config::{Diagnostics, Item, Place, Problem, Reader, Values, code};
 use crate::scenario::context::{ReadContext, toml_string_literal};
@@ -68,7 +66,7 @@ pub(crate) fn read_operator_settings<'a>(
     let Some(mut reader) = app.optional("operator").table() else { return keys };
     let entries = reader.optional("fields").entries();
     let entries = entries.iter().filter_map(|(key, item)| Some((key.name.clone(), item.string()?.to_owned())));
-    let fields: BTreeMap<String, String> = entries.collect_map();
+    let fields = entries.collect_map();
     keys.pdb_place = reader.place_of("pdb");
     let own = TableValues::read_rejecting_unknown_keys(&OPERATOR_TABLE, reader);
     ctx.resolved_toml.write_table(&format!("[{header}.operator]"), &own.to_toml_lines());
@@ -97,7 +95,7 @@ fn read_operator_pdb_mode(values: &Values) -> OperatorPdb {
 fn resolve_workload_names(problems: &Diagnostics, list: &Item<'_>, apps: &[ParsedApp<'_>]) -> Vec<AppId> {
     let known = apps.iter().map(|app| app.spec.name.as_str());
     let id = |item: &Item<'_>| find_name_index_or_report(problems, item, item.string()?, "workload", known.clone());
-    let mut ids: Vec<AppId> = list.items().iter().filter_map(id).map(AppId::from_index).collect();
+    let mut ids = list.items().iter().filter_map(id).map(AppId::from_index).collect_vec();
     ids.dyn_sort();
     ids.dedup();
     ids
@@ -198,7 +196,7 @@ impl ParsedReplication<'_> {
         let (values, parsed) = (&self.values, &apps[app.index()]);
         let [with, voters, used_by] =
             self.workload_lists.each_ref().map(|list| resolve_workload_names(problems, list, apps));
-        let members: Vec<AppId> = [app].into_iter().chain(with.into_iter().filter(|other| *other != app)).collect();
+        let members = [app].into_iter().chain(with.into_iter().filter(|other| *other != app)).collect_vec();
         let unless_zero = |key: &str| Some(values.count(key) as u32).filter(|count| *count > 0);
         let storage =
             NodeStorage { volumes: unless_zero("volumes"), used_by, replace_after: values.span("replace_after") };
@@ -284,7 +282,7 @@ fn replication_setting_conflicts(application: &ReplicatedApp, values: &Values, s
             "the number of members is fixed, so their workloads cannot have an `hpa`",
         ),
     ];
-    rules.into_iter().filter(|(is_broken, _)| *is_broken).map(|(_, conflict)| conflict).collect()
+    rules.into_iter().filter(|(is_broken, _)| *is_broken).map(|(_, conflict)| conflict).collect_vec()
 }
 
 fn workload_list_schema(about: &str) -> Json {

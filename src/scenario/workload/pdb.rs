@@ -1,7 +1,7 @@
 //! PodDisruptionBudgets (PDBs): a workload's own `pdb`, and `[[budget]]` tables that cover several workloads.
 
 use super::app::ParsedApp;
-use crate::base::{Id, IntOrPercent};
+use crate::base::{Collect, Id, IntOrPercent};
 use crate::config::constructors::{setting, table_entry};
 use crate::config::printed::printed_value;
 use crate::config::{Item, Kind, Problem, Reader, Setting, code};
@@ -63,13 +63,13 @@ pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[
         let apps = vec![AppId::from_index(index)];
         Some(BudgetSpec { name: app.spec.name.clone(), apps, rule: demand.rule, unhealthy: demand.unhealthy_eviction })
     });
-    let mut budgets: Vec<BudgetSpec> = own.collect();
+    let mut budgets = own.collect_vec();
     for mut reader in item.tables() {
         let name_item = reader.required("name");
         let name = name_item.name().unwrap_or_default().to_owned();
         let selected = reader.required("apps");
         let known = apps.iter().map(|app| app.spec.name.as_str());
-        let chosen: Vec<(String, Option<usize>)> = selected
+        let chosen = selected
             .items()
             .iter()
             .filter_map(|item| Some((item, item.string()?)))
@@ -79,7 +79,7 @@ pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[
                     find_name_index_or_report(ctx.problems, item, name, "workload", known.clone()),
                 )
             })
-            .collect();
+            .collect_vec();
         let demand = read_pdb(&mut reader);
         reader.finish();
         if !name.is_empty() && budgets.iter().any(|budget| budget.name == name) {
@@ -98,10 +98,10 @@ pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[
         let Some(demand) = demand else { continue };
         ctx.resolved_toml.write_table_header("[[budget]]");
         ctx.resolved_toml.write_line(&format!("name = {}", toml_string_literal(&name)));
-        let names: Vec<&str> = chosen.iter().map(|(name, _)| name.as_str()).collect();
+        let names = chosen.iter().map(|(name, _)| name.as_str()).collect_vec();
         ctx.resolved_toml.write_line(&format!("apps = [{}]", names.join(", ")));
         ctx.resolved_toml.write_lines(&demand.toml_lines);
-        let apps = chosen.iter().filter_map(|(_, index)| index.map(AppId::from_index)).collect();
+        let apps = chosen.iter().filter_map(|(_, index)| index.map(AppId::from_index)).collect_vec();
         budgets.push(BudgetSpec { name, apps, rule: demand.rule, unhealthy: demand.unhealthy_eviction });
     }
     budgets

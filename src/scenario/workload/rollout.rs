@@ -1,7 +1,7 @@
 //! `[[rollout]]`: new workload versions deployed by a delivery tool, such as Argo Rollouts or Flagger.
 
 use super::app::ParsedApp;
-use crate::base::{Id, Time};
+use crate::base::{Collect, Id, Time};
 use crate::config::{Item, Problem, Reader, code, resolved};
 use crate::scenario::context::{ReadContext, toml_string_literal};
 use crate::scenario::settings::section::find_name_index_or_report;
@@ -77,7 +77,7 @@ fn find_delivery_tool_or_report(
             let help = match nearest {
                 Some(meant) => format!("did you mean `{meant}`?"),
                 None => {
-                    let names: Vec<String> = CATALOG.iter().map(|tool| format!("`{}`", tool.entry.name)).collect();
+                    let names = CATALOG.iter().map(|tool| format!("`{}`", tool.entry.name)).collect_vec();
                     format!("available delivery tools: {}", names.join(", "))
                 }
             };

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::app::ParsedApp;
 use super::network::ClientAddressingItems;
 use super::traffic_records::{CLIENT_GROUP_TABLE, REQUEST_RATE_WAVE_TABLE};
-use crate::base::{Id, Ratio};
+use crate::base::{Collect, Id, Ratio};
 use crate::config::printed::{printed_key, printed_value};
 use crate::config::quantity::is_label;
 use crate::config::{Diagnostics, Item, Problem, Reader, Values, code};
@@ -31,7 +31,8 @@ pub(crate) fn read_client_groups(
     pools: &[ParsedPool],
 ) -> ClientGroups {
     let mut groups = ClientGroups { specs: Vec::new(), addressing: BTreeMap::new() };
-    let ids = &apps.iter().enumerate().map(|(index, app)| (app.spec.name.as_str(), AppId::from_index(index))).collect();
+    let ids =
+        &apps.iter().enumerate().map(|(index, app)| (app.spec.name.as_str(), AppId::from_index(index))).collect_map();
     for (index, app) in apps.iter().enumerate() {
         for (key, item) in app.traffic.entries() {
             if !is_label(&key.name) {

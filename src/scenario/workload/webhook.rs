@@ -1,7 +1,7 @@
 //! `[[webhook]]`: admission webhooks that are served by the pods of a workload.
 
 use super::app::ParsedApp;
-use crate::base::{Id, IdVec, Span};
+use crate::base::{Collect, Id, IdVec, Span};
 use crate::config::constructors::{setting, table_entry};
 use crate::config::printed::printed_value;
 use crate::config::{Item, Kind, Problem, Reader, Setting, code};
@@ -95,12 +95,12 @@ fn read_webhook(
     let (rules_item, exempt_item) = (reader.required("rules"), reader.optional("exempt"));
     let fields = TableValues::read(&WEBHOOK_TABLE, &mut reader);
     reader.finish();
-    let rules: Vec<WebhookRule> = rules_item.items().iter().filter_map(|item| parse_rule(ctx, item)).collect();
+    let rules = rules_item.items().iter().filter_map(|item| parse_rule(ctx, item)).collect_vec();
     let of = |ctx: &ReadContext<'_>, item: &Item<'_>| {
         let known = apps.iter().map(|app| app.spec.name.as_str());
         find_name_index_or_report(ctx.problems, item, item.string()?, "workload", known).map(AppId::from_index)
     };
-    let exempt: Vec<AppId> = exempt_item.items().iter().filter_map(|item| of(ctx, item)).collect();
+    let exempt = exempt_item.items().iter().filter_map(|item| of(ctx, item)).collect_vec();
     let name = name_item.name()?.to_owned();
     if earlier_webhooks.iter().any(|webhook| webhook.name == name) {
         let message = format!("duplicate webhook name `{name}`");

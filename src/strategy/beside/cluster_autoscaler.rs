@@ -5,7 +5,7 @@ mod settings;
 use self::settings::CLUSTER_AUTOSCALER_CATALOG_ENTRY;
 use super::entry::BesideEntry;
 use super::scheduling_snapshot::{SchedulingSnapshot, apps_of_pods_to_reschedule};
-use crate::base::{Id, Name, Ratio, Span, Time};
+use crate::base::{Collect, Id, Name, Ratio, Span, Time};
 use crate::config::Values;
 use crate::strategy::actor::{Actor, Orders, Poll, Wait};
 use crate::strategy::checks::pdb_checks::first_pdb_blocked_eviction;
@@ -217,7 +217,7 @@ impl ClusterAutoscaler {
             let pods = movable.filter_map(|pod| cluster_view.pod(*pod));
             pods.filter(|pod| pod.node.is_none() && pod.is_live()).map(move |_| app)
         });
-        waiting.filter(|app| !snapshot.try_place_pod(*app, cluster_view)).collect()
+        waiting.filter(|app| !snapshot.try_place_pod(*app, cluster_view)).collect_vec()
     }
 
     /// Scales up one node pool for the unschedulable pods. Returns whether it did.
@@ -294,8 +294,8 @@ impl ClusterAutoscaler {
     fn update_unneeded_nodes(&mut self, snapshot: &SchedulingSnapshot, turn: &Turn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
         let mut snapshot = snapshot.clone();
-        let mut left: Vec<(PoolId, u32)> =
-            seen.spec.pools.ids().map(|pool| (pool, self.pool_size_with_requested(pool, seen))).collect();
+        let mut left =
+            seen.spec.pools.ids().map(|pool| (pool, self.pool_size_with_requested(pool, seen))).collect_vec();
         let mut unneeded = Vec::new();
         for (node, machine) in seen.instances() {
             let Some(pool) = machine.pool.filter(|_| machine.running && !machine.detached) else { continue };

@@ -2,7 +2,7 @@
 
 use super::entry::BesideEntry;
 use super::scheduling_snapshot::SchedulingSnapshot;
-use crate::base::{DynSort, Name, Span, Time};
+use crate::base::{Collect, DynSort, Name, Span, Time};
 use crate::config::constructors::setting;
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::actor::{Actor, Orders, Poll, Wait};
@@ -192,7 +192,7 @@ fn evictable_pods(node: NodeId, already_selected: &[PodId], cluster_view: &Repor
         let object = cluster_view.pod(*pod).filter(|object| object.is_live());
         object.is_some_and(|object| may_be_evicted(object.app, cluster_view)) && !already_selected.contains(pod)
     };
-    cluster_view.pods_on(node).iter().copied().filter(may).collect()
+    cluster_view.pods_on(node).iter().copied().filter(may).collect_vec()
 }
 
 /// The RemoveDuplicates plugin: selects a workload's pods that exceed an even share on any one node. Source:
@@ -205,7 +205,7 @@ fn select_duplicate_pods(app: AppId, cluster_view: &Reported<'_>, victims: &mut 
     let stands = |room: &&super::scheduling_snapshot::NodeFreeCapacity| {
         room.is_schedulable() && room.node.is_some_and(|node| may_run_on(app, node, cluster_view))
     };
-    let nodes: Vec<NodeId> = snapshot.nodes.iter().filter(stands).filter_map(|room| room.node).collect();
+    let nodes = snapshot.nodes.iter().filter(stands).filter_map(|room| room.node).collect_vec();
     let on = |node: NodeId| pods_of_workload(app, &evictable_pods(node, victims, cluster_view), cluster_view);
     let all: usize = cluster_view
         .store()
@@ -249,7 +249,7 @@ fn select_spread_violations(app: AppId, cluster_view: &Reported<'_>, victims: &m
             None => domains.push((key, pods)),
         }
     }
-    let mut counts: Vec<usize> = domains.iter().map(|(_, pods)| pods.len()).collect();
+    let mut counts = domains.iter().map(|(_, pods)| pods.len()).collect_vec();
     loop {
         let (Some(most), Some(least)) = (
             (0..counts.len()).max_by_key(|at| (counts[*at], *at)),
@@ -284,7 +284,7 @@ fn may_run_on(app: AppId, node: NodeId, cluster_view: &Reported<'_>) -> bool {
 }
 
 fn pods_of_workload(app: AppId, pods: &[PodId], cluster_view: &Reported<'_>) -> Vec<PodId> {
-    pods.iter().copied().filter(|pod| cluster_view.store().pods().app(*pod) == app).collect()
+    pods.iter().copied().filter(|pod| cluster_view.store().pods().app(*pod) == app).collect_vec()
 }
 
 impl Actor for Descheduler {

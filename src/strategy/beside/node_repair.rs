@@ -2,7 +2,7 @@
 //! long.
 
 use super::entry::BesideEntry;
-use crate::base::{Ratio, Span, Time};
+use crate::base::{Collect, Ratio, Span, Time};
 use crate::config::constructors::setting;
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::actor::{Actor, Orders, Poll, Wait};
@@ -314,8 +314,7 @@ impl NodeRepairController {
         }
         self.unregistered_instances
             .retain(|(node, _)| cluster_view.instance(*node).running && cluster_view.node(*node).is_none());
-        let unborn: Vec<NodeId> =
-            self.watched_nodes(cluster_view).filter(|node| cluster_view.node(*node).is_none()).collect();
+        let unborn = self.watched_nodes(cluster_view).filter(|node| cluster_view.node(*node).is_none()).collect_vec();
         for node in unborn {
             if !self.unregistered_instances.iter().any(|(other, _)| *other == node) {
                 self.unregistered_instances.push((node, cluster_view.now));
@@ -326,8 +325,8 @@ impl NodeRepairController {
     /// Whether so many nodes in this node's group are unhealthy that repairs are suspended.
     fn is_repair_short_circuited(&self, node: NodeId, cluster_view: &Reported<'_>) -> bool {
         let pool = cluster_view.instance(node).pool;
-        let group: Vec<NodeId> =
-            self.watched_nodes(cluster_view).filter(|other| cluster_view.instance(*other).pool == pool).collect();
+        let group =
+            self.watched_nodes(cluster_view).filter(|other| cluster_view.instance(*other).pool == pool).collect_vec();
         let unhealthy = group.iter().filter(|other| self.repair_due_at(**other, cluster_view).is_some()).count();
         let most = group.len() as f64 * self.max_unhealthy.as_f64();
         group.len() > self.small_group_max_nodes && unhealthy as f64 > most
@@ -345,7 +344,7 @@ impl NodeRepairController {
 
     fn start_due_repairs(&mut self, turn: &mut Turn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
-        let watched: Vec<NodeId> = self.watched_nodes(seen).collect();
+        let watched = self.watched_nodes(seen).collect_vec();
         for node in watched {
             let place = pool_and_slot(node, seen);
             if seen.node(node).is_some_and(|object| object.ready == NodeReady::True) {

@@ -1,6 +1,7 @@
 //! Simulated scheduling for actors such as the autoscaler: runs the scheduler's filters on the reported cluster state.
 //! There is no scoring, so this tells whether a pod fits, not where the scheduler would place it.
 
+use crate::base::Collect;
 use crate::world::ids::{AppId, NodeId, PodId, PoolId, ZoneId};
 use crate::world::messages::reported::Reported;
 use crate::world::spec::{Capacity, ClusterView, NodeLocation, PodCount, SchedulingRuleFilter, Spec};
@@ -199,5 +200,10 @@ impl SchedulingSnapshot {
 /// Returns the workload of each pod that must be rescheduled if `node` is removed. DaemonSet pods are excluded.
 pub(super) fn apps_of_pods_to_reschedule(node: NodeId, cluster_view: &Reported<'_>) -> Vec<AppId> {
     let live = |pod: &PodId| cluster_view.pod(*pod).filter(|object| object.is_live()).map(|object| object.app);
-    cluster_view.pods_on(node).iter().filter_map(live).filter(|app| !cluster_view.spec.apps[*app].is_daemon()).collect()
+    cluster_view
+        .pods_on(node)
+        .iter()
+        .filter_map(live)
+        .filter(|app| !cluster_view.spec.apps[*app].is_daemon())
+        .collect_vec()
 }

@@ -2,7 +2,7 @@
 //! drained.
 
 use super::entry::BesideEntry;
-use crate::base::{Name, Span, Time};
+use crate::base::{Collect, Name, Span, Time};
 use crate::config::constructors::setting;
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::actor::{Actor, Orders, Wait};
@@ -143,7 +143,7 @@ impl SpotInterruptions {
         let runs = |node: &NodeId| {
             seen.instance(*node).running && !self.interrupted_nodes.iter().any(|taken| taken.node == *node)
         };
-        let workers: Vec<NodeId> = seen.instances().map(|(node, _)| node).filter(upgraded).filter(runs).collect();
+        let workers = seen.instances().map(|(node, _)| node).filter(upgraded).filter(runs).collect_vec();
         self.next_notice_at = now + self.interval;
         self.notice_count += 1;
         if workers.is_empty() {

@@ -2,7 +2,7 @@
 //!
 //! The range of a single duration or count is part of its `Setting`.
 
-use crate::base::{IntOrPercent, Span};
+use crate::base::{Collect, IntOrPercent, Span};
 use crate::config::{Place, Problem, Severity, Values, code};
 
 /// The most nodes that EKS updates at once. Source: EKS API reference, NodegroupUpdateConfig.
@@ -75,7 +75,7 @@ pub(crate) fn check_settings(values: &Values, largest_pool_size: u32) -> Vec<Set
         "canary-pool" => vec![check_setting_is_nonzero(values, "canary")],
         _ => Vec::new(),
     };
-    found.into_iter().flatten().collect()
+    found.into_iter().flatten().collect_vec()
 }
 
 fn check_setting_is_nonzero(values: &Values, key: &'static str) -> Option<SettingProblem> {

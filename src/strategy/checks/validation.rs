@@ -3,6 +3,7 @@
 //! Source: kops `pkg/validation/validate_cluster.go`. Like kOps, it ignores etcd members, user workloads and
 //! PodDisruptionBudgets.
 
+use crate::base::Collect;
 use crate::world::ids::{MasterId, NodeId, PodId, PoolId};
 use crate::world::messages::reported::{Instance, Reported};
 use crate::world::store::{NodeReady, Phase};
@@ -171,7 +172,7 @@ fn first_instance_group_failure(
     cluster_view: &Reported<'_>,
     scope: RelevantInstanceGroups,
 ) -> Option<ValidationFailure> {
-    let masters: Vec<NodeId> = cluster_view.instance_index.members(None).collect();
+    let masters = cluster_view.instance_index.members(None).collect_vec();
     let of_master = |master: MasterId| {
         let members = masters.iter().copied().filter(|node| cluster_view.instance(*node).master == Some(master));
         instance_group_failure(

@@ -1,6 +1,6 @@
 //! Parses Argo Rollouts canary steps from text such as `weight 20, pause 10s, analysis, scale 3, pause`.
 
-use crate::base::Span;
+use crate::base::{Collect, Span};
 use crate::config::quantity;
 
 /// One step of an Argo Rollouts canary.
@@ -26,7 +26,7 @@ pub fn steps(text: &str) -> Result<Vec<Step>, String> {
 }
 
 fn parse_canary_step(text: &str) -> Result<Step, String> {
-    let words: Vec<&str> = text.split_whitespace().collect();
+    let words = text.split_whitespace().collect_vec();
     let unknown = || {
         format!(
             "invalid canary step `{text}`: use `weight 20`, `pause 1m`, `pause` (indefinite), `analysis` or `scale 3`"

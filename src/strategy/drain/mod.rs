@@ -24,7 +24,7 @@ use super::actor::{NotYet, Part, Poll};
 use super::checks::annotations::HonoredAnnotations;
 use super::turn::Turn;
 use super::wait::WakeupSet;
-use crate::base::Time;
+use crate::base::{Collect, Time};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::command::Command;
 use crate::world::messages::reported::Reported;
@@ -427,7 +427,7 @@ impl Drain {
                 poll_times: CachedPollTimes::default(),
             }
         };
-        let tasks = pods.iter().map(&mut task).collect();
+        let tasks = pods.iter().map(&mut task).collect_vec();
         let alert = self.settings.alert.map_or(Time::NEVER, |alert| now + alert);
         self.stage = DrainState::RemovingPods {
             deadline,

@@ -1,6 +1,6 @@
 //! Node groups, and tracking of an instance through its replacement or restart.
 
-use crate::base::{Id, Time};
+use crate::base::{Collect, Id, Time};
 use crate::world::ids::{MasterId, NodeId, PoolId};
 use crate::world::messages::fact::{StepPhase, Unit};
 use crate::world::messages::reported::{Instance, RefusedLaunch, Reported};
@@ -67,7 +67,7 @@ impl Group {
             Group::Masters | Group::Everything => vec![None],
             Group::Workers(pool) => vec![Some(pool)],
             Group::AllWorkers => {
-                seen.spec.pools.ids().filter(|pool| seen.spec.pools[*pool].upgrade).map(Some).collect()
+                seen.spec.pools.ids().filter(|pool| seen.spec.pools[*pool].upgrade).map(Some).collect_vec()
             }
         }
     }

@@ -1,6 +1,6 @@
 //! Sends a batch of node commands at once and collects their responses.
 
-use crate::base::Span;
+use crate::base::{Collect, Span};
 use crate::strategy::actor::{NotYet, Poll};
 use crate::strategy::turn::Turn;
 use crate::world::ids::NodeId;
@@ -38,7 +38,7 @@ impl CommandBatch {
         make_command: impl Fn(NodeId) -> Command,
         turn: &Turn<'_, '_>,
     ) -> CommandBatch {
-        CommandBatch::new(nodes.iter().map(|node| make_command(*node)).collect(), turn)
+        CommandBatch::new(nodes.iter().map(|node| make_command(*node)).collect_vec(), turn)
     }
 
     /// Advances the batch and returns its result once it has finished. If `retry_failures` is true, failed commands are

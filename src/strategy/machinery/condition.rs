@@ -1,7 +1,7 @@
 //! The conditions that a health check (`Gate`) evaluates, and the messages for unmet ones.
 
 use super::arrival::{Group, Machine, Standing, instances_awaiting_replacement};
-use crate::base::Id;
+use crate::base::{Collect, Id};
 use crate::strategy::checks::pdb_checks::unsatisfiable_pdb_error;
 use crate::strategy::checks::validation::{RelevantInstanceGroups, first_validation_failure};
 use crate::world::ids::{MasterId, NodeId};
@@ -251,7 +251,7 @@ fn zone_without_ready_new_node(scope: HealthCheckScope<'_>, cluster_view: &Repor
     // Any instance in the group at the target version counts as new, even if this tool did not launch it.
     let new =
         scope.group.machines(cluster_view).filter(|(_, machine)| machine.version == cluster_view.target(machine.pool));
-    let nodes: Vec<NodeId> = new.map(|(node, _)| node).collect();
+    let nodes = new.map(|(node, _)| node).collect_vec();
     let ready = |node: &NodeId| node_unready_reason(*node, cluster_view).is_none();
     let zone_of = |node: NodeId| cluster_view.instance(node).zone;
     let wanted = scope.group.machines(cluster_view).map(|(_, machine)| machine.zone);
@@ -295,7 +295,7 @@ pub(super) fn free_slot_in_same_zone(
     cluster_view: &Reported<'_>,
 ) -> u32 {
     let zones = group.zones(cluster_view);
-    let taken: Vec<u32> = group.machines(cluster_view).map(|(_, machine)| machine.slot).collect();
+    let taken = group.machines(cluster_view).map(|(_, machine)| machine.slot).collect_vec();
     let free =
         |slot: &u32| slot % zones == reference_slot % zones && !taken.contains(slot) && !claimed_slots.contains(slot);
     (0..u32::MAX).find(free).unwrap_or(u32::MAX)

@@ -16,7 +16,7 @@ use super::node_upgrade::{GroupUpgradeContext, NodeUpgrade, NodeUpgradeFailure};
 use super::plan::*;
 use super::rollback_steps;
 use super::select::{SelectedNodes, select_nodes_to_upgrade, surplus_instance_count};
-use crate::base::Time;
+use crate::base::{Collect, Time};
 use crate::strategy::actor::NotYet;
 use crate::strategy::turn::Turn;
 use crate::world::ids::NodeId;
@@ -459,8 +459,7 @@ impl GroupUpgrade {
                 GroupState::PostUpgradeCheck(step_index, HealthCheckInProgress::begin(gate, turn.now() + gate.every))
             }
             Some(Finish::RemoveExtras(_)) => {
-                let nodes: Vec<NodeId> =
-                    self.surge_nodes.iter().filter_map(|machine| machine.node(turn.seen)).collect();
+                let nodes = self.surge_nodes.iter().filter_map(|machine| machine.node(turn.seen)).collect_vec();
                 // Keep one surge node for each quarantined node.
                 let stay = self.quarantined_nodes.min(nodes.len());
                 self.pending = nodes[..nodes.len() - stay].iter().copied().collect();

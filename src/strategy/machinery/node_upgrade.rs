@@ -10,7 +10,7 @@ use super::plan::{Action, Class, Drain, Gate, OnError, Stage, Step, Transition};
 use super::select::has_left_etcd;
 use super::single_node::restart_node_processes;
 use super::static_pods::StaticPodUpgrade;
-use crate::base::{Name, Span, Time};
+use crate::base::{Collect, Name, Span, Time};
 use crate::strategy::actor::Poll;
 use crate::strategy::checks::annotations::HonoredAnnotations;
 use crate::strategy::drain::DrainSettings;
@@ -136,7 +136,7 @@ impl NodeUpgrade {
     /// Returns the original node and its replacement, if one has been launched. May contain duplicates.
     pub(super) fn original_and_replacement(&self, turn: &Turn<'_, '_>) -> impl Iterator<Item = NodeId> {
         let own = [Some(self.instance), self.replacement].into_iter().flatten();
-        let own: Vec<NodeId> = own.filter_map(|machine| machine.node(turn.seen)).collect();
+        let own = own.filter_map(|machine| machine.node(turn.seen)).collect_vec();
         std::iter::once(self.node).chain(own)
     }
     pub(super) fn has_surge_node(&self) -> bool {

@@ -5,7 +5,7 @@ use super::condition::Condition;
 use super::parts::{SCRIPT_LOOKS, WATCHES, master_behind_its_successor};
 use super::plan::{Action, Gate, OnError, Stage, Step, Transition};
 use super::select::just_terminated_instances;
-use crate::base::Span;
+use crate::base::{Collect, Span};
 use crate::strategy::turn::Turn;
 use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
@@ -32,7 +32,7 @@ pub(super) fn commands_to_restore_old_nodes(
     let running = |node: &&NodeId| turn.seen.instance(**node).running;
     let both = |node: &NodeId| [Command::Uncordon(*node), Command::IncludeInBalancers(*node)];
     let old = old_nodes.iter().filter(running).flat_map(both);
-    old.chain(new_nodes.iter().map(|node| Command::Cordon(*node))).collect()
+    old.chain(new_nodes.iter().map(|node| Command::Cordon(*node))).collect_vec()
 }
 
 /// Reverts the control-plane template to the old version and returns the already upgraded nodes, which must be replaced
@@ -43,7 +43,7 @@ pub(super) fn revert_control_plane_template(turn: &mut Turn<'_, '_>) -> Vec<Node
     let stays = |node: NodeId| leaving.binary_search(&node).is_err();
     let new =
         Group::Masters.machines(turn.seen).filter(|(node, machine)| machine.version == goal.plane && stays(*node));
-    new.map(|(node, _)| node).collect()
+    new.map(|(node, _)| node).collect_vec()
 }
 
 /// Returns the steps that remove a new node during a rollback. A control-plane node is replaced the same way as during

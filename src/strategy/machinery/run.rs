@@ -9,7 +9,7 @@ use super::group::GroupUpgrade;
 use super::plan::{Groups, Plan, Stage};
 use super::rollout::RolloutInProgress;
 use super::select::leftover_surge_nodes;
-use crate::base::{DynSort, Time};
+use crate::base::{Collect, DynSort, Time};
 use crate::strategy::actor::{Actor, NotYet, Orders, Wait, Window};
 use crate::strategy::checks::annotations::HonoredAnnotations;
 use crate::strategy::start::waits_for;
@@ -302,19 +302,18 @@ impl Window {
 
 /// Returns a stage's node groups in upgrade order. Fails if the stage names an unknown node pool.
 fn groups_of_stage(stage: &Stage, cluster_view: &Reported<'_>) -> Result<Vec<Group>, String> {
-    let mut pools: Vec<PoolId> =
-        cluster_view.spec.pools.ids().filter(|pool| cluster_view.spec.pools[*pool].upgrade).collect();
+    let mut pools = cluster_view.spec.pools.ids().filter(|pool| cluster_view.spec.pools[*pool].upgrade).collect_vec();
     pools.dyn_sort_by(|one, other| cluster_view.spec.pools[*one].name.cmp(&cluster_view.spec.pools[*other].name));
     let workers = pools.iter().map(|pool| Group::Workers(*pool));
     Ok(match &stage.groups {
         Groups::Masters if cluster_view.workers_only => Vec::new(),
         Groups::Everything if cluster_view.workers_only => vec![Group::AllWorkers],
-        Groups::All if cluster_view.workers_only => workers.collect(),
+        Groups::All if cluster_view.workers_only => workers.collect_vec(),
         Groups::Masters => vec![Group::Masters],
         Groups::Everything => vec![Group::Everything],
-        Groups::Workers => workers.collect(),
+        Groups::Workers => workers.collect_vec(),
         Groups::WorkersAsOne => vec![Group::AllWorkers],
-        Groups::All => std::iter::once(Group::Masters).chain(workers).collect(),
+        Groups::All => std::iter::once(Group::Masters).chain(workers).collect_vec(),
         Groups::Named(names) => {
             let named = |name: &String| {
                 let found = cluster_view.spec.pools.ids().find(|pool| cluster_view.spec.pools[*pool].name == *name);

@@ -4,7 +4,7 @@
 use super::arrival::{Group, instances_awaiting_replacement};
 use super::order::sort_for_upgrade;
 use super::plan::{Select, Stage, Step};
-use crate::base::Time;
+use crate::base::{Collect, Time};
 use crate::strategy::turn::Turn;
 use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
@@ -27,8 +27,7 @@ pub(super) fn select_nodes_to_upgrade(
     turn: &Turn<'_, '_>,
 ) -> SelectedNodes {
     let (seen, leaving) = (turn.seen, just_terminated_instances(turn));
-    let machines: Vec<(NodeId, &Instance)> =
-        group.machines(seen).filter(|(node, _)| leaving.binary_search(node).is_err()).collect();
+    let machines = group.machines(seen).filter(|(node, _)| leaving.binary_search(node).is_err()).collect_vec();
     let done = |node: NodeId, machine: &Instance| match stage.select {
         // A node that has booted since the plan started needs no further reboot.
         Select::All => seen.node(node).is_some_and(|object| object.registered > plan_start),
@@ -41,7 +40,7 @@ pub(super) fn select_nodes_to_upgrade(
     let cordoned = |node: NodeId| seen.node(node).is_some_and(|object| object.unschedulable);
     let (finished, mut nodes): (Vec<NodeId>, Vec<NodeId>) = {
         let (done, left): (Vec<_>, Vec<_>) = machines.iter().partition(|(node, machine)| done(*node, machine));
-        (done.into_iter().map(|(node, _)| node).collect(), left.into_iter().map(|(node, _)| node).collect())
+        (done.into_iter().map(|(node, _)| node).collect_vec(), left.into_iter().map(|(node, _)| node).collect_vec())
     };
     sort_for_upgrade(&mut nodes, stage.order, seen);
     if let Select::First(amount) = stage.select {
@@ -49,7 +48,7 @@ pub(super) fn select_nodes_to_upgrade(
     }
     let next = post_install_step_index(&stage.steps);
     let mut half_way: Vec<(NodeId, usize)> = next.map_or_else(Vec::new, |next| {
-        finished.into_iter().filter(|node| cordoned(*node)).map(|node| (node, next)).collect()
+        finished.into_iter().filter(|node| cordoned(*node)).map(|node| (node, next)).collect_vec()
     });
     // A control-plane node without an etcd member never becomes healthy again, so any earlier health check would wait
     // forever. Resume after the removal.
@@ -65,7 +64,7 @@ pub(super) fn just_terminated_instances(turn: &Turn<'_, '_>) -> Vec<NodeId> {
     let away = |command: &Command| {
         if let Command::Retire(node) | Command::Terminate(node) = command { Some(*node) } else { None }
     };
-    let mut away: Vec<NodeId> = turn.orders.commands.iter().filter_map(|(_, command)| away(command)).collect();
+    let mut away = turn.orders.commands.iter().filter_map(|(_, command)| away(command)).collect_vec();
     away.sort_unstable();
     away
 }
@@ -105,9 +104,9 @@ pub(super) fn leftover_surge_nodes(turn: &Turn<'_, '_>) -> Vec<NodeId> {
     let of_group = |group: Group| {
         let surplus = surplus_instance_count(group, seen);
         let new = group.machines(seen).filter(|(_, machine)| machine.version == seen.target(machine.pool));
-        let mut new: Vec<NodeId> = new.map(|(node, _)| node).collect();
+        let mut new = new.map(|(node, _)| node).collect_vec();
         new.split_off(new.len().saturating_sub(surplus))
     };
     let pools = seen.spec.pools.ids().filter(|pool| seen.spec.pools[*pool].upgrade).map(Group::Workers);
-    std::iter::once(Group::Masters).chain(pools).flat_map(of_group).collect()
+    std::iter::once(Group::Masters).chain(pools).flat_map(of_group).collect_vec()
 }

@@ -4,7 +4,7 @@
 //! Source: kubeadm `cmd/kubeadm/app/phases/upgrade/staticpods.go`, `upgradeComponent`, `rollbackOldManifests`.
 
 use super::plan::Swap;
-use crate::base::{Span, Time, Version};
+use crate::base::{Collect, Span, Time, Version};
 use crate::strategy::actor::{NotYet, Poll};
 use crate::strategy::turn::Turn;
 use crate::world::ids::MasterId;
@@ -48,7 +48,7 @@ impl StaticPodUpgrade {
         let any = upgrade_config.one_process
             && upgrade_config.processes.iter().any(|process| needs_upgrade(master, *process, turn));
         let old = |process: &MasterProcess| any || needs_upgrade(master, *process, turn);
-        let ahead = upgrade_config.processes.iter().rev().copied().filter(old).collect();
+        let ahead = upgrade_config.processes.iter().rev().copied().filter(old).collect_vec();
         StaticPodUpgrade {
             control_plane_id: master,
             pending_components: ahead,

@@ -4,7 +4,7 @@ use super::condition::Condition;
 use super::parts::{CLIENT_GO_RATE, FORCED, SCRIPT_LOOKS, WATCHES, evicts};
 use super::plan::*;
 use super::settings::unless_zero;
-use crate::base::{IntOrPercent, Span};
+use crate::base::{Collect, IntOrPercent, Span};
 use crate::config::{Item, Problem, Reader, Values, code};
 use crate::strategy::drain::{Attempts, Bypass, DrainSettings, SkipWait};
 use crate::world::messages::disturbance::MasterProcess;
@@ -22,7 +22,7 @@ pub fn plan(values: &Values, stages: &Item<'_>, pools: &[&str]) -> Plan {
         stages.error(code::VALUE, "the upgrade plan needs at least one `[[strategy.stage]]`");
     }
     let stages =
-        stages.tables().into_iter().enumerate().map(|(index, reader)| parse_stage(index, reader, pools)).collect();
+        stages.tables().into_iter().enumerate().map(|(index, reader)| parse_stage(index, reader, pools)).collect_vec();
     let window = unless_zero(values, "window_duration").map(|lasts| Window {
         opens: values.span("window_start"),
         lasts,
@@ -156,12 +156,12 @@ fn needs_new_instance_template(steps: &[Step]) -> bool {
 }
 
 fn parse_list<T>(item: &Item<'_>, read: impl Fn(&Item<'_>) -> Option<T>) -> Vec<T> {
-    item.items().iter().filter_map(read).collect()
+    item.items().iter().filter_map(read).collect_vec()
 }
 
 fn parse_target_node_groups(item: &Item<'_>, pool_names: &[&str]) -> Groups {
     if item.is_given() && !item.is_string() {
-        let known: Vec<(&str, String)> = pool_names.iter().map(|name| (*name, (*name).to_owned())).collect();
+        let known = pool_names.iter().map(|name| (*name, (*name).to_owned())).collect_vec();
         return Groups::Named(parse_list(item, |name| name.choice(&known)));
     }
     let known = [

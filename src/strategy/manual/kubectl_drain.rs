@@ -3,7 +3,7 @@
 //! Source: kubernetes/kubectl `pkg/cmd/drain/drain.go` (`RunDrain`). All named nodes are cordoned first, then drained
 //! one at a time. The first failure ends the command, and the remaining nodes stay cordoned.
 
-use crate::base::Span;
+use crate::base::{Collect, Span};
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::engine::Dist;
 use crate::strategy::actor::{Actor, NotYet, Orders, Wait};
@@ -139,7 +139,7 @@ impl KubectlDrainActor {
         KubectlDrainActor {
             start_delay: values.span("start"),
             command_startup_delay: command_time,
-            nodes: labels.map(str::to_owned).collect(),
+            nodes: labels.map(str::to_owned).collect_vec(),
             drain_settings: DrainSettings {
                 timeout,
                 ignore_daemonsets,

@@ -1,6 +1,6 @@
 //! Azure Kubernetes Service node pool upgrades: rolling (with buffer nodes) and blue-green.
 
-use crate::base::{IntOrPercent, Span, Version};
+use crate::base::{Collect, IntOrPercent, Span, Version};
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, Target};
@@ -235,7 +235,7 @@ fn upgrade_stages(checks_pdbs: bool, node_pool_stage: Stage) -> Vec<Stage> {
         ..Stage::of("validation", Groups::Masters, Vec::new())
     };
     let asked = checks_pdbs.then_some(validation);
-    asked.into_iter().chain([managed_control_plane(), node_pool_stage]).collect()
+    asked.into_iter().chain([managed_control_plane(), node_pool_stage]).collect_vec()
 }
 
 pub(in crate::strategy) fn blue_green_plan(values: &Values) -> Plan {

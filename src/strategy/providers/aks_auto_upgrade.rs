@@ -1,7 +1,7 @@
 //! Azure Kubernetes Service upgrades triggered by an auto-upgrade channel during planned maintenance.
 
 use super::aks::{SHARED_ROLLING_SETTINGS, rolling_upgrade_plan};
-use crate::base::Span;
+use crate::base::{Collect, Span};
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::entry::{StrategyEntry, Target};
 use crate::strategy::machinery::*;
@@ -80,9 +80,9 @@ pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
     plan.stages = match values.choice("channel") {
         "node-image" => {
             let pools = plan.stages.pop().into_iter();
-            pools.map(|pools| Stage { select: Select::All, ..one_by_one(pools) }).collect()
+            pools.map(|pools| Stage { select: Select::All, ..one_by_one(pools) }).collect_vec()
         }
-        _ => plan.stages.into_iter().map(one_by_one).collect(),
+        _ => plan.stages.into_iter().map(one_by_one).collect_vec(),
     };
     plan.window = daily_window(values, "window_opens", "window_lasts", true);
     plan

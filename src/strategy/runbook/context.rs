@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::cluster::{DEFAULT_NAMESPACE, NodeNameIndex, WorkloadName, node_name};
 use super::syntax::Runbook;
 use super::tools::{KopsState, NodePackages, SavedSnapshot};
-use crate::base::{Id, IntOrPercent, Span, Time};
+use crate::base::{Collect, Id, IntOrPercent, Span, Time};
 use crate::engine::Dist;
 use crate::strategy::actor::{NotYet, Poll};
 use crate::strategy::drain::DrainSettings;
@@ -175,7 +175,7 @@ impl CommandContext<'_, '_, '_> {
     /// Prints rows in aligned columns.
     pub(super) fn print_table(&mut self, rows: &[Vec<String>]) {
         let width = |column: usize| rows.iter().filter_map(|row| row.get(column)).map(String::len).max();
-        let widths: Vec<usize> = (0..).map_while(width).map(|width| width + COLUMN_GAP_SPACES).collect();
+        let widths = (0..).map_while(width).map(|width| width + COLUMN_GAP_SPACES).collect_vec();
         for row in rows {
             let cells: String = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}")).collect();
             self.print(cells.trim_end());

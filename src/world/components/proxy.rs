@@ -136,6 +136,7 @@ impl Proxies {
     }
 
     /// Starts a sync as soon as the rate limiter allows.
+    #[inline]
     fn request_sync(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let Some(proxy) = &mut self.nodes[node] else { return };
         proxy.sync_pending = true;

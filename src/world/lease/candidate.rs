@@ -96,6 +96,7 @@ impl LeaseCandidate {
 
 impl LeaseCandidate {
     /// Returns this candidate's first poll of the Lease at or after `from`.
+    #[inline]
     pub(super) fn next_poll(&self, from: Time, ctx: &Ctx<'_>) -> PollCursor {
         PollSchedule { jitter_key: self.name.part(u64::from(self.incarnation)), first_poll: self.started }.next_poll(
             from,

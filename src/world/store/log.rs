@@ -126,6 +126,7 @@ impl ChangeLog {
     }
 
     /// Pods whose endpoint changed after `from`, up to and including `to`. May contain duplicates.
+    #[inline]
     pub(super) fn endpoint_changes_between(&self, from: Revision, to: Revision) -> impl Iterator<Item = PodId> + '_ {
         let (from, to) = (revision_as_u32(from), revision_as_u32(to));
         let later = suffix_where(&self.endpoint_changes, move |(revision, _)| *revision > from);

@@ -268,6 +268,7 @@ impl Pods {
         self.slot_index(pod).map_or(Endpoint::Absent, |place| self.slots[place].endpoint)
     }
     /// A pod's EndpointSlice state as of revision `cursor`.
+    #[inline]
     pub fn endpoint_at(&self, pod: PodId, cursor: Revision) -> Endpoint {
         match self.slot_index(pod) {
             Some(place) if self.slots[place].written_revision <= revision_as_u32(cursor) => self.slots[place].endpoint,
@@ -281,6 +282,7 @@ impl Pods {
         self.app_by_set[self.identities[pod].set]
     }
     /// A pod's stable name, `app/ordinal`, which keys its random samples.
+    #[inline]
     pub fn name(&self, pod: PodId) -> Name {
         self.apps[self.app(pod)].name.part(u64::from(self.identities[pod].ordinal))
     }

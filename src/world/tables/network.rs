@@ -30,6 +30,7 @@ impl Network {
         self.hosts.push(Host { powered, linked: true, peers: true })
     }
     /// Whether the host is reachable: powered on and with its link up.
+    #[inline]
     pub fn reaches(&self, node: NodeId) -> bool {
         self.hosts[node].powered && self.hosts[node].linked
     }

@@ -16,10 +16,12 @@ impl Rules {
         self.revision_by_node.push(Revision(0))
     }
     /// Returns the EndpointSlice revision that the node's rules reflect, or 0 if it has no rules.
+    #[inline]
     pub fn revision(&self, node: NodeId) -> Revision {
         self.revision_by_node[node]
     }
     /// Sets the EndpointSlice revision of the node's kube-proxy rules. Call this only when kube-proxy reports a sync.
+    #[inline]
     pub fn set(&mut self, node: NodeId, revision: Revision) {
         self.revision_by_node[node] = revision;
     }

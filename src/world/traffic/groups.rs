@@ -345,6 +345,7 @@ impl ClientGroup {
         }
     }
     /// Returns the index of the client at `location`, or its insertion point.
+    #[inline]
     pub(super) fn find_client(&self, location: ClientLocation) -> Result<usize, usize> {
         self.clients.binary_search_by_key(&location, |client| client.location)
     }

@@ -308,6 +308,7 @@ impl ClientGroup {
     }
 
     /// Records an answered batch of requests, which stays in `past` while any of them may be in flight.
+    #[inline]
     fn record_answered(&mut self, batch: RequestBatch) {
         self.is_in_flight_unsorted |= self.in_flight_intervals.back().is_some_and(|last| last.requests.to > batch.to);
         let classes = self.target_classes.clone();

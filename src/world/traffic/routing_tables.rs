@@ -293,6 +293,7 @@ impl RoutingTables {
         }
     }
     /// Sets `changes.groups` to the client groups that use the node's rules for any of `changes.apps`.
+    #[inline]
     fn fill_affected_client_groups(&self, node: NodeId, changes: &mut RuleChanges) {
         changes.groups.clear();
         changes.groups.extend(

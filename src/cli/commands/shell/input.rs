@@ -3,6 +3,7 @@
 use std::io::{self, BufRead, IsTerminal, Read};
 use std::sync::atomic::AtomicBool;
 
+use crate::base::Collect;
 use rollproof::api::Session;
 use rustyline::completion::Completer;
 use rustyline::error::ReadlineError;
@@ -115,12 +116,12 @@ impl TabCompleter {
         let reply = self.0.clone().enter(&format!("kubectl get {resource} -A -o name"), &AtomicBool::new(false));
         let listed = reply.into_iter().flat_map(|reply| reply.commands).find(|command| command.exit_code == Some(0));
         let output = listed.map(|command| command.output).unwrap_or_default();
-        output.lines().filter_map(|line| Some(line.split_once('/')?.1.to_owned())).collect()
+        output.lines().filter_map(|line| Some(line.split_once('/')?.1.to_owned())).collect_vec()
     }
 
     /// The words that can follow `previous_words` and start like `word`.
     fn completions_for_word(&self, previous_words: &[&str], word: &str) -> Vec<String> {
-        let words = |list: &str| list.split(' ').map(str::to_owned).collect::<Vec<_>>();
+        let words = |list: &str| list.split(' ').map(str::to_owned).collect_vec();
         let next = |last: &str| NEXT_WORD_COMPLETIONS.iter().find(|(of, _)| *of == last).map(|(_, list)| words(list));
         let all = match previous_words {
             _ if word.starts_with('-') => FLAG_COMPLETIONS_BY_COMMAND
@@ -128,18 +129,20 @@ impl TabCompleter {
                 .find(|(of, _)| previous_words.contains(of))
                 .map(|(_, list)| words(list))
                 .unwrap_or_default(),
-            _ if word.starts_with("deployment/") => {
-                self.object_names_of_resource("deployments").iter().map(|name| format!("deployment/{name}")).collect()
-            }
+            _ if word.starts_with("deployment/") => self
+                .object_names_of_resource("deployments")
+                .iter()
+                .map(|name| format!("deployment/{name}"))
+                .collect_vec(),
             [] | [.., "sudo" | "&&"] | [.., "ssh", _] => next("").unwrap_or_default(),
             [.., "ssh" | "cordon" | "uncordon" | "drain" | "node" | "nodes"] | ["fault", _] => {
                 self.object_names_of_resource("nodes")
             }
             [.., "pod" | "pods"] => self.object_names_of_resource("pods"),
-            ["fault"] => rollproof::fault::CATALOG.iter().map(|kind| kind.entry.name.to_owned()).collect(),
+            ["fault"] => rollproof::fault::CATALOG.iter().map(|kind| kind.entry.name.to_owned()).collect_vec(),
             [.., last] => next(last).unwrap_or_default(),
         };
-        all.into_iter().filter(|candidate| candidate.starts_with(word)).collect()
+        all.into_iter().filter(|candidate| candidate.starts_with(word)).collect_vec()
     }
 }
 
@@ -148,9 +151,9 @@ impl Completer for TabCompleter {
 
     fn complete(&self, line: &str, cursor: usize, _: &Context<'_>) -> rustyline::Result<(usize, Vec<String>)> {
         let start = line[..cursor].rfind([' ', '\'', '"']).map_or(0, |separator| separator + 1);
-        let before: Vec<&str> = line[..start].split([' ', '\'', '"']).filter(|word| !word.is_empty()).collect();
+        let before = line[..start].split([' ', '\'', '"']).filter(|word| !word.is_empty()).collect_vec();
         let finished = |word: String| if word.ends_with(['=', '/']) { word } else { word + " " };
-        Ok((start, self.completions_for_word(&before, &line[start..cursor]).into_iter().map(finished).collect()))
+        Ok((start, self.completions_for_word(&before, &line[start..cursor]).into_iter().map(finished).collect_vec()))
     }
 }
 

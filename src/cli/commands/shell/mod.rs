@@ -5,6 +5,7 @@ mod input;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
+use crate::base::Collect;
 use rollproof::api::session::SAVED_RUNBOOK_HEADER;
 use rollproof::api::{Reply, Session, SessionError};
 use rollproof::prove::review;
@@ -235,7 +236,7 @@ impl Shell<'_> {
             SessionError::Invalid(refused) => {
                 let errors =
                     refused.records().into_iter().map(|record| format_error(&record.message, record.help.as_deref()));
-                return Failure::Input(errors.collect::<Vec<_>>().join("\n"));
+                return Failure::Input(errors.collect_vec().join("\n"));
             }
             SessionError::Run(InternalError::Stopped { .. }) => {
                 return Failure::Interrupted("the command was cancelled".to_owned());
@@ -354,7 +355,7 @@ impl Shell<'_> {
 fn format_error(message: &str, help: Option<&str>) -> String {
     let lines = [Some(format!("error: {message}")), help.map(|help| format!("  help: {help}"))];
     let wrapped = lines.into_iter().flatten().flat_map(|line| rollproof::report::safe::broken(&line, 80));
-    wrapped.collect::<Vec<_>>().join("\n")
+    wrapped.collect_vec().join("\n")
 }
 
 /// Parses the `[--force] [FILE]` arguments of a shell command and returns the output path. Without `--force`, an

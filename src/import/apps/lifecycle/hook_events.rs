@@ -1,9 +1,9 @@
 //! Evidence from a live cluster's Events that a preStop hook fails, for example because the image has no `sleep`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::hooks::analyze_pre_stop_hook;
-use crate::base::CollectBTreeSet;
+use crate::base::Collect;
 use crate::import::apps::{App, WorkloadKind, parse_timestamp_to_unix_seconds};
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
@@ -57,11 +57,10 @@ impl<'a> PreStopHookEvents<'a> {
                 && is_pod_of_workload(app, stop.pod)
                 && !had_different_pre_stop_hook(app, stop.pod, container, lookup)
         };
-        let stops: Vec<&ContainerStopEvent<'a>> =
-            self.stops_by_namespace.get(app.object.namespace)?.iter().filter(concerns).collect();
+        let stops = self.stops_by_namespace.get(app.object.namespace)?.iter().filter(concerns).collect_vec();
         let latest = stops.iter().filter(|stop| stop.failed).max_by_key(|stop| stop.unix_seconds)?;
-        let failed: BTreeSet<&str> = stops.iter().filter(|stop| stop.failed).map(|stop| stop.pod).collect_set();
-        let succeeded: Vec<&&ContainerStopEvent<'_>> = stops.iter().filter(|stop| !failed.contains(stop.pod)).collect();
+        let failed = stops.iter().filter(|stop| stop.failed).map(|stop| stop.pod).collect_set();
+        let succeeded = stops.iter().filter(|stop| !failed.contains(stop.pod)).collect_vec();
         let works =
             succeeded.len() > failed.len() && succeeded.iter().any(|stop| stop.unix_seconds > latest.unix_seconds);
         (!works).then_some(latest.yaml)

@@ -1,5 +1,6 @@
 //! preStop hooks: how long a hook keeps its container serving, as far as the manifest shows.
 
+use crate::base::Collect;
 use crate::import::syntax::tree::YamlRef;
 
 /// The effect of a preStop hook.
@@ -53,7 +54,7 @@ pub(crate) fn analyze_pre_stop_hook(hook: YamlRef<'_>) -> PreStopEffect {
     if hook.field("tcpSocket").is_some() {
         return PreStopEffect::NoDelay { reason: "uses tcpSocket, which the kubelet does not support in hooks" };
     }
-    let command: Vec<&str> = hook.items_at("exec.command").filter_map(YamlRef::text).collect();
+    let command = hook.items_at("exec.command").filter_map(YamlRef::text).collect_vec();
     match command.first() {
         None => PreStopEffect::NoDelay { reason: "has no command" },
         Some(program) if program.contains(char::is_whitespace) => PreStopEffect::NoDelay {
@@ -71,7 +72,7 @@ pub(crate) fn hook_only_sleeps(hook: YamlRef<'_>) -> bool {
             || matches!(program, "-c" | "exec" | "sleep")
             || parse_sleep_operand_millis(word).is_some()
     };
-    let command: Vec<&str> = hook.items_at("exec.command").filter_map(YamlRef::text).collect();
+    let command = hook.items_at("exec.command").filter_map(YamlRef::text).collect_vec();
     let waits = !command.is_empty() && command.iter().flat_map(|part| part.split_whitespace()).all(is_wait);
     waits || hook.get("sleep").is_some()
 }
@@ -140,8 +141,7 @@ fn shell_script_effects(text: &str) -> Vec<HookCommandEffect> {
         // In a shell script, a command after `||` runs only on failure, so it is ignored.
         let pipeline = list.trim_end_matches([';', '&']).split("||").next().unwrap_or_default();
         for command in pipeline.split('|') {
-            let words: Vec<&str> =
-                command.split_whitespace().map(|it| it.trim_matches(['"', '\'', '(', ')'])).collect();
+            let words = command.split_whitespace().map(|it| it.trim_matches(['"', '\'', '(', ')'])).collect_vec();
             let rest = skip_leading_words(&words, &SHELL_KEYWORDS);
             steps.push(match classify_hook_command(skip_leading_words(rest, &WRAPPER_COMMANDS)) {
                 HookCommandEffect::Sleep(_) | HookCommandEffect::EstimatedWork(_) if is_detached => {

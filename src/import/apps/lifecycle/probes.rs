@@ -1,6 +1,6 @@
 //! Imports a workload's probes, and measures its start-up time from its live pods.
 
-use crate::base::DynSort;
+use crate::base::{Collect, DynSort};
 use crate::import::apps::{App, parse_timestamp_to_unix_seconds};
 use crate::import::objects::Object;
 use crate::import::output::gaps::{Gap, UnsimulatedPart};
@@ -59,7 +59,7 @@ impl<'a> Probe<'a> {
             ("success_threshold", count("successThreshold")),
             ("failure_threshold", count("failureThreshold")),
         ];
-        let parts: Vec<String> = keys.into_iter().filter_map(|(key, it)| Some(format!("{key} = {}", it?))).collect();
+        let parts = keys.into_iter().filter_map(|(key, it)| Some(format!("{key} = {}", it?))).collect_vec();
         if parts.is_empty() { "{}".to_owned() } else { format!("{{ {} }}", parts.join(", ")) }
     }
 }
@@ -156,8 +156,11 @@ fn estimate_start_up_from_pods(
 ) -> Option<StartUpTimeBounds> {
     let last = readiness.or(startup)?;
     let allowed = last.initial_delay_seconds + startup.map_or(0, Probe::seconds_until_failure);
-    let mut samples: Vec<(u64, Location)> =
-        pods.iter().filter(|pod| !pod_lacks_readiness_and_startup_probes(pod)).filter_map(seconds_to_ready).collect();
+    let mut samples = pods
+        .iter()
+        .filter(|pod| !pod_lacks_readiness_and_startup_probes(pod))
+        .filter_map(seconds_to_ready)
+        .collect_vec();
     samples.retain(|(time, _)| *time <= MAX_START_UP_SAMPLE_SECONDS + allowed);
     samples.dyn_sort();
     let (time, spot) = *samples.get(samples.len() / 2)?;

@@ -3,6 +3,7 @@
 //! Source: rollproof's measurements of 14 servers on Kubernetes 1.34, in `docs/facts.md`.
 
 use super::hooks::{SHELLS, base_name};
+use crate::base::Collect;
 use crate::import::apps::network::clients;
 use crate::import::apps::{App, image_name};
 use crate::import::output::tables::toml_string;
@@ -62,8 +63,8 @@ pub(crate) fn add_sigterm_key(app: &mut App<'_>, serving_containers: &[YamlRef<'
     let is_pid_1 = !app.pod_spec.is_true_at("shareProcessNamespace") && !app.pod_spec.is_true_at("hostPID");
     let of_container = |container: &YamlRef<'_>| {
         // Without `command`, the image's entrypoint gets the arguments; official images execute them.
-        let words: Vec<&str> =
-            container.items_at("command").chain(container.items_at("args")).filter_map(YamlRef::text).collect();
+        let words =
+            container.items_at("command").chain(container.items_at("args")).filter_map(YamlRef::text).collect_vec();
         ContainerProcess { container: *container, is_pid_1 }.infer_sigterm_reaction(&words)
     };
     let AssumedSigtermReaction(reaction, reason) = match app.table.has_key("router") {
@@ -163,9 +164,9 @@ impl ContainerProcess<'_> {
         };
         let commands: Vec<Vec<&str>> = (script.lines().filter(|line| !line.trim_start().starts_with('#')))
             .flat_map(|line| line.split(';'))
-            .map(|command| command.split_whitespace().map(|word| word.trim_matches(['"', '\''])).collect::<Vec<_>>())
+            .map(|command| command.split_whitespace().map(|word| word.trim_matches(['"', '\''])).collect_vec())
             .filter(|words| !words.is_empty())
-            .collect();
+            .collect_vec();
         let Some(last) = commands.last() else { return DEFAULT_SIGTERM_REACTION };
         // bash and BusyBox replace themselves with a script's last command, and dash, Debian's `sh`, does not.
         let image = self.container.text_at("image").unwrap_or_default();
@@ -191,7 +192,7 @@ impl ContainerProcess<'_> {
 
 /// Whether gunicorn's arguments select its `gthread` workers, which more than one thread also does.
 fn uses_gthread_workers(arguments: &[&str]) -> bool {
-    let words: Vec<&str> = arguments.iter().flat_map(|argument| argument.split('=')).collect();
+    let words = arguments.iter().flat_map(|argument| argument.split('=')).collect_vec();
     let value = |flags: &[&str]| words.windows(2).find(|pair| flags.contains(&pair[0])).map(|pair| pair[1]);
     match value(&["-k", "--worker-class"]) {
         None | Some("sync") => value(&["--threads"]).and_then(|count| count.parse::<u32>().ok()) > Some(1),

@@ -3,7 +3,7 @@
 use super::hook_events::PreStopHookEvents;
 use super::hooks::{PreStopEffect, analyze_pre_stop_hook};
 use super::{mesh, shutdown, sigterm};
-use crate::base::Version;
+use crate::base::{Collect, Version};
 use crate::import::apps::App;
 use crate::import::apps::network::services::Service;
 use crate::import::message::{Message, code};
@@ -77,7 +77,7 @@ pub(crate) fn add_termination_keys<'a>(
 /// containers. Native sidecars stop later, and a mesh proxy has its own `sidecar` key, so neither kind of container is
 /// returned.
 pub(crate) fn serving_containers<'a>(app: &App<'a>, ports: &[&str]) -> Vec<YamlRef<'a>> {
-    let mut containers: Vec<YamlRef<'a>> = app.pod_spec.items_at("containers").collect();
+    let mut containers = app.pod_spec.items_at("containers").collect_vec();
     if !containers.iter().all(mesh::is_mesh_proxy) {
         containers.retain(|container| !mesh::is_mesh_proxy(container));
     }

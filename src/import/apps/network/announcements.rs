@@ -1,6 +1,6 @@
 //! Finds the LoadBalancer Services whose address one node announces on the local network.
 
-use crate::base::{Span, Version};
+use crate::base::{Collect, Span, Version};
 use crate::config::quantity::span;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::Object;
@@ -35,7 +35,7 @@ impl<'p, 'a> L2Announcers<'p, 'a> {
                 .filter(|it| it.workload_kind == WorkloadKind::DaemonSet);
             let is_enabled =
                 |it: &Object<'_>| announcer.enabled_field_path.as_ref().is_none_or(|path| it.yaml.is_true_at(path));
-            let mut policies: Vec<Object<'a>> = lookup.all_of_kind(&announcer.policy_kind).filter(is_enabled).collect();
+            let mut policies = lookup.all_of_kind(&announcer.policy_kind).filter(is_enabled).collect_vec();
             policies.extend(
                 speaker.filter(|_| policies.is_empty()).and_then(|it| config_map_enabling_l2(announcer, it, lookup)),
             );
@@ -49,7 +49,7 @@ impl<'p, 'a> L2Announcers<'p, 'a> {
             announcer.lease.iter().for_each(|lease| add_l2_failover_time_setting(&mut keys, lease, lookup));
             Some(ActiveL2Announcer { announcer, policies, shared_settings: keys })
         };
-        L2Announcers(profiles.l2_announcers().filter_map(activate).collect())
+        L2Announcers(profiles.l2_announcers().filter_map(activate).collect_vec())
     }
 
     /// The scenario keys for the announcement of a LoadBalancer Service's address, if it is announced.
@@ -88,11 +88,11 @@ fn policy_announces_service(announcer: &L2Announcer, policy: &Object<'_>, servic
     let field = |path: &Option<String>| policy.yaml.get(path.as_ref()?);
     let class = service.yaml.text_at("spec.loadBalancerClass");
     let pool = announcer.pool_annotations.iter().find_map(|name| service.annotation(name));
-    let pools: Vec<&str> = field(&announcer.address_pools_path)
+    let pools = field(&announcer.address_pools_path)
         .into_iter()
         .flat_map(YamlRef::list_items)
         .filter_map(YamlRef::text)
-        .collect();
+        .collect_vec();
     let labels = [
         service.labels(),
         vec![(CILIUM_SERVICE_NAMESPACE_LABEL, service.namespace), (CILIUM_SERVICE_NAME_LABEL, service.name)],

@@ -1,11 +1,11 @@
 //! Calls between workloads, found where a container is configured with the address of a Service. The configured values
 //! are never written to any output.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::client_exemptions;
 use super::services::Service;
-use crate::base::{CollectBTreeMap, CollectBTreeSet};
+use crate::base::Collect;
 use crate::import::apps::App;
 use crate::import::apps::scheduling::live;
 use crate::import::objects::lookup::ObjectIndex;
@@ -26,7 +26,7 @@ pub(crate) fn find_caller_callee_pairs(
     lookup: &ObjectIndex<'_>,
 ) -> BTreeMap<(usize, usize), CalleeAddressing> {
     let mut found = BTreeMap::new();
-    let by_name: BTreeMap<_, _> = services.iter().map(|it| ((it.object.namespace, it.object.name), it)).collect_map();
+    let by_name = services.iter().map(|it| ((it.object.namespace, it.object.name), it)).collect_map();
     for (caller, app) in apps.iter().enumerate().filter(|(_, app)| live::has_ready_pod(app)) {
         for (name, text) in env_and_args(app, lookup) {
             let mentioned = service_names_in_text(text, app.object.namespace).filter_map(|host| by_name.get(&host));
@@ -51,7 +51,7 @@ pub(crate) fn find_caller_callee_pairs(
 fn service_names_in_text<'t>(text: &'t str, namespace: &'t str) -> impl Iterator<Item = (&'t str, &'t str)> {
     let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '-');
     let qualified = words.clone().skip(1).zip(words.clone());
-    let hosts: BTreeSet<_> = words.map(|name| (namespace, name)).chain(qualified).collect_set();
+    let hosts = words.map(|name| (namespace, name)).chain(qualified).collect_set();
     hosts.into_iter()
 }
 

@@ -11,6 +11,7 @@ use super::routers::{ProxyWorkload, ProxyWorkloads};
 use super::routes::{ExternalRoute, RouteFrontend, RouteResolver};
 use super::services::{PortPurpose, Service};
 use super::{addons, calls, client_exemptions};
+use crate::base::Collect;
 use crate::import::apps::scheduling::live;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::Object;
@@ -110,9 +111,9 @@ pub(crate) fn import_clients_and_balancers<'a>(
     }
     add_dns_clients(apps, services, profiles, &mut entries);
     let pairs = || services.iter().flat_map(|service| service.apps.iter().map(move |index| (service, *index)));
-    let served: Vec<_> = pairs()
+    let served = pairs()
         .filter(|(service, index)| client_exemptions::reason_for_no_clients(&apps[*index], service).is_none())
-        .collect();
+        .collect_vec();
     // A NodePort Service adds clients only to a workload without external ones, and a ClusterIP Service only to a
     // workload without any.
     for kind in ["LoadBalancer", "NodePort", "ClusterIP"] {

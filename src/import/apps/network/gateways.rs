@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use super::routers::ProxyWorkloads;
+use crate::base::Collect;
 use crate::import::apps::workloads::find_workloads;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
@@ -152,7 +153,7 @@ pub(crate) fn generate_data_planes(objects: &[Object<'_>], profiles: &Profiles) 
     let routers = ProxyWorkloads::new(&apps, profiles);
     let parents = objects.iter().filter(is_route).flat_map(|route| {
         let resolve = |parent| Gateway::from_route_parent_ref(parent, route.namespace, &lookup, profiles);
-        route.yaml.items_at("spec.parentRefs").filter_map(resolve).collect::<Vec<_>>()
+        route.yaml.items_at("spec.parentRefs").filter_map(resolve).collect_vec()
     });
     let (mut seen, mut documents) = (BTreeSet::new(), Vec::new());
     for gateway in parents.filter(|gateway| seen.insert((gateway.object.namespace, gateway.object.name))) {

@@ -7,7 +7,7 @@ use super::gateways::Gateway;
 use super::podless_services::{PodlessBackend, PodlessServiceReporter};
 use super::routers::{ProxyWorkload, ProxyWorkloads};
 use super::services::Service;
-use crate::base::CollectBTreeMap;
+use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
@@ -61,8 +61,7 @@ impl<'a> RouteResolver<'_, 'a> {
         services: &'s [Service<'a>],
         cluster: &mut ScenarioTable,
     ) -> Vec<ExternalRoute<'s, 'a>> {
-        let by_name: BTreeMap<_, _> =
-            services.iter().map(|it| ((it.object.namespace, it.object.name), it)).collect_map();
+        let by_name = services.iter().map(|it| ((it.object.namespace, it.object.name), it)).collect_map();
         let (mut routes, mut unreached, mut gateways) =
             (Vec::new(), PodlessServiceReporter::new(objects), BTreeMap::new());
         for object in objects.iter().filter(|object| matches!(object.kind, Kind::Ingress | Kind::Route)) {
@@ -102,11 +101,11 @@ impl<'a> RouteResolver<'_, 'a> {
                     .find_istio_gateway_proxy(self.object_index.get("Gateway", namespace, name))
                     .map_or(RouteFrontend::Unknown, RouteFrontend::Proxy)
             };
-            gateways.map(carrier).collect()
+            gateways.map(carrier).collect_vec()
         } else {
             let parents =
                 route.yaml.items_at("spec.parentRefs").filter(|parent| parent.text_at("kind") != Some("Service"));
-            parents.map(|parent| self.gateway_frontend(parent, route.namespace)).collect()
+            parents.map(|parent| self.gateway_frontend(parent, route.namespace)).collect_vec()
         }
     }
 
@@ -140,7 +139,7 @@ impl<'a> RouteResolver<'_, 'a> {
             // Azure Application Gateway sends requests directly to pods, bypassing any ingress controller.
             (_, Some("azure-application-gateway" | "azure/application-gateway")) => RouteFrontend::Unknown,
             _ => {
-                let names: Vec<&str> = name.into_iter().chain(controller).collect();
+                let names = name.into_iter().chain(controller).collect_vec();
                 self.proxies.find_ingress_controller(&names).map_or(RouteFrontend::Unknown, RouteFrontend::Proxy)
             }
         }
@@ -176,7 +175,7 @@ impl<'a> RouteResolver<'_, 'a> {
         let parents = route.yaml.items_at("spec.parentRefs").filter(is_unknown);
         let gateways = parents
             .filter_map(|it| Gateway::from_route_parent_ref(it, route.namespace, self.object_index, self.profiles));
-        gateways.filter(|it| it.data_plane() != Some(DataPlane::External)).map(|it| it.object).collect()
+        gateways.filter(|it| it.data_plane() != Some(DataPlane::External)).map(|it| it.object).collect_vec()
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::base::Collect;
 use crate::import::apps::label_index::WorkloadLabelIndex;
 use crate::import::apps::{App, SelectedPodCount};
 use crate::import::objects::kinds::Kind;
@@ -83,7 +84,7 @@ pub(crate) fn resolve_services<'a>(
         let ports = object.yaml.items_at("spec.ports").map(|port| (classify_service_port(object, port, calls), port));
         let for_clients = ports.clone().filter(|(purpose, _)| *purpose == PortPurpose::Clients);
         let purpose = ports.map(|(purpose, _)| purpose).min().unwrap_or(PortPurpose::Clients);
-        let mut selected: Vec<usize> = by_role.get(&object.identity()).into_iter().flatten().copied().collect();
+        let mut selected = by_role.get(&object.identity()).into_iter().flatten().copied().collect_vec();
         let candidates = if selected.is_empty() {
             labels.candidate_workload_indices(object.namespace, &selector)
         } else {
@@ -104,7 +105,9 @@ pub(crate) fn resolve_services<'a>(
             object: *object,
             apps: selected,
             purpose,
-            client_ports: for_clients.filter_map(|(_, it)| it.text_at("targetPort").or(it.text_at("port"))).collect(),
+            client_ports: for_clients
+                .filter_map(|(_, it)| it.text_at("targetPort").or(it.text_at("port")))
+                .collect_vec(),
         });
     }
     services

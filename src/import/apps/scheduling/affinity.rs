@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::placement;
-use crate::base::{CollectBTreeMap, CollectBTreeSet};
+use crate::base::Collect;
 use crate::config::selector::{HOSTNAME_LABEL, LabelRequirement, Operator, Selector, ZONE_LABEL};
 use crate::import::apps::label_index::WorkloadLabelIndex;
 use crate::import::apps::scheduling::inventory::NodeInventory;
@@ -60,13 +60,12 @@ fn hard_spread_constraints(pod: YamlRef<'_>) -> impl Iterator<Item = YamlRef<'_>
 /// Sets `spread`, `pod_affinity`, `pod_anti_affinity`, `topology_spread` and `host_ports` of every workload.
 pub(crate) fn add_affinity_keys<'a>(apps: &mut [App<'a>], objects: &[Object<'a>], inventory: &NodeInventory) {
     let names = apps.iter().map(|app| app.object.namespace);
-    let mut namespaces: BTreeMap<&str, Labels<'_>> =
-        names.map(|name| (name, vec![(NAMESPACE_NAME_LABEL, name)])).collect_map();
+    let mut namespaces = names.map(|name| (name, vec![(NAMESPACE_NAME_LABEL, name)])).collect_map();
     for object in objects.iter().filter(|object| object.kind == Kind::Namespace) {
         namespaces.get_mut(object.name).into_iter().for_each(|labels| labels.extend(object.labels()));
     }
     let resolver = AffinityResolver { apps, labels: WorkloadLabelIndex::new(apps), namespaces, inventory };
-    let tables: Vec<ScenarioTable> = (0..apps.len()).map(|index| resolver.affinity_settings_table(index)).collect();
+    let tables = (0..apps.len()).map(|index| resolver.affinity_settings_table(index)).collect_vec();
     for (app, table) in apps.iter_mut().zip(tables) {
         app.table.lines.extend(table.lines);
         app.table.unsupported_fields.extend(table.unsupported_fields);
@@ -82,10 +81,10 @@ impl<'a> AffinityResolver<'_, 'a> {
             return table;
         }
         let terms =
-            |path: &str| app.pod_spec.items_at(path).map(|at| self.resolve_topology_term(app, at)).collect::<Vec<_>>();
+            |path: &str| app.pod_spec.items_at(path).map(|at| self.resolve_topology_term(app, at)).collect_vec();
         let (mut affinity, mut anti) = (terms(REQUIRED_AFFINITY_PATH), terms(REQUIRED_ANTI_AFFINITY_PATH));
-        let mut spreads: Vec<TopologyTerm<'_>> =
-            hard_spread_constraints(app.pod_spec).map(|at| self.resolve_topology_term(app, at)).collect();
+        let mut spreads =
+            hard_spread_constraints(app.pod_spec).map(|at| self.resolve_topology_term(app, at)).collect_vec();
         if let Some(term) = affinity.iter().find(|term| term.matched_workloads.is_empty()) {
             let message =
                 format!("the required pod affinity of {} matches no pod in the input", app.object.display_name());
@@ -195,7 +194,7 @@ impl<'a> AffinityResolver<'_, 'a> {
         let Some(selector) = term_yaml.field("labelSelector").map(Selector::from_label_selector) else {
             return Vec::new();
         };
-        let mut names: BTreeSet<&str> = term_yaml.items_at("namespaces").filter_map(YamlRef::text).collect_set();
+        let mut names = term_yaml.items_at("namespaces").filter_map(YamlRef::text).collect_set();
         match term_yaml.field("namespaceSelector").map(Selector::from_label_selector) {
             Some(wanted) => {
                 names.extend(self.namespaces.iter().filter(|(_, labels)| wanted.fits(labels)).map(|(name, _)| name));
@@ -217,7 +216,11 @@ impl<'a> AffinityResolver<'_, 'a> {
                 && keys("matchLabelKeys").all(|key| is_same(other, key) != Some(false))
                 && keys("mismatchLabelKeys").all(|key| is_same(other, key) != Some(true))
         };
-        names.iter().flat_map(|name| self.labels.candidate_workload_indices(name, &selector)).filter(matches).collect()
+        names
+            .iter()
+            .flat_map(|name| self.labels.candidate_workload_indices(name, &selector))
+            .filter(matches)
+            .collect_vec()
     }
 
     fn add_affinity_terms(&self, table: &mut ScenarioTable, key: &str, terms: &[TopologyTerm<'_>]) {

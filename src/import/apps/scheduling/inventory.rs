@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::base::{CollectBTreeMap, CollectBTreeSet, Version};
+use crate::base::{Collect, Version};
 use crate::config::printed::printed_key;
 use crate::config::selector::{HOSTNAME_LABEL, Selector, ZONE_LABEL};
 use crate::config::taint::{CONTROL_PLANE_TAINT_KEY, Taint, Toleration};
@@ -41,7 +41,7 @@ impl NodeInventory {
     pub(crate) fn from_cluster(cluster: &Cluster, apps: &[App<'_>], version: Version) -> NodeInventory {
         let control_plane = || cluster.control_plane_nodes.iter().take(MAX_CONTROL_PLANE_NODES);
         let nodes = || control_plane().chain(cluster.pools.iter().flat_map(|pool| &pool.nodes));
-        let mut taints: BTreeSet<Taint> = nodes().flat_map(|node| &node.taints).cloned().collect_set();
+        let mut taints = nodes().flat_map(|node| &node.taints).cloned().collect_set();
         taints.extend(cluster.pools.iter().flat_map(|pool| &pool.taints).cloned());
         if cluster.control_plane_nodes.is_empty()
             && cluster.control_plane.as_ref().is_some_and(|it| it.allocatable.is_none())
@@ -61,7 +61,7 @@ impl NodeInventory {
                 && nodes().all(|node| node.has_node_object)
                 && cluster.pools.iter().all(|pool| !pool.nodes.is_empty()),
             all_have_zones: nodes().all(|node| node.zone.is_some()),
-            names: nodes().map(|node| node.name.clone()).collect(),
+            names: nodes().map(|node| node.name.clone()).collect_set(),
             taints,
             used_keys,
             pools: cluster
@@ -71,7 +71,7 @@ impl NodeInventory {
                     labels: it.labels.clone().unwrap_or_default(),
                     taints: it.taints.clone(),
                 })
-                .collect(),
+                .collect_vec(),
             version,
         }
     }
@@ -85,7 +85,7 @@ impl NodeInventory {
     /// if there are no node pools, because the control-plane nodes then run the pods.
     pub(crate) fn any_pool_admits_pod(&self, node_selector_terms: &[Selector], tolerations: &[Toleration]) -> bool {
         let admits = |PoolLabelsAndTaints { labels, taints }: &PoolLabelsAndTaints| {
-            let labels: Vec<(&str, &str)> = labels.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
+            let labels = labels.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect_vec();
             (node_selector_terms.is_empty() || node_selector_terms.iter().any(|term| term.fits(&labels)))
                 && taints.iter().all(|taint| taint.allows_scheduling(tolerations))
         };
@@ -127,7 +127,7 @@ impl NodeInventory {
             first.location,
         );
         let without_shared = |node: &LiveNode| {
-            let taints = node.taints.iter().filter(|taint| !shared.contains(taint)).cloned().collect();
+            let taints = node.taints.iter().filter(|taint| !shared.contains(taint)).cloned().collect_vec();
             self.node_to_inline_toml(&LiveNode { taints, version: None, ..node.clone() }, None)
         };
         table.add_from_input("control_plane.nodes", toml_array(nodes.iter().map(without_shared)), first.location);
@@ -165,8 +165,8 @@ impl NodeInventory {
     fn used_labels_to_inline_toml(&self, labels: &Labels, is_wanted: impl Fn(&str, &str) -> bool) -> Option<String> {
         let used = labels.iter().filter(|(key, value)| self.used_keys.contains(key) && is_wanted(key, value));
         let unique: std::collections::BTreeMap<&String, &String> = used.map(|(key, value)| (key, value)).collect_map();
-        let pairs: Vec<String> =
-            unique.iter().map(|(key, value)| format!("{} = {}", printed_key(key), toml_string(value))).collect();
+        let pairs =
+            unique.iter().map(|(key, value)| format!("{} = {}", printed_key(key), toml_string(value))).collect_vec();
         (!pairs.is_empty()).then(|| format!("{{ {} }}", pairs.join(", ")))
     }
 }

@@ -1,6 +1,6 @@
 //! Imports the pods of a live cluster as the initial state: the node of each pod, and whether it is Ready.
 
-use crate::base::DynSort;
+use crate::base::{Collect, DynSort};
 use crate::import::apps::scheduling::inventory::NodeInventory;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::Object;
@@ -50,7 +50,7 @@ pub(crate) fn add_initial_pods(app: &mut App<'_>, inventory: &NodeInventory, has
     }
     let wanted = app.replicas.value as usize;
     let is_live = app.object.yaml.get("status.observedGeneration").is_some();
-    let mut pods: Vec<InitialPod<'_>> = app.pods.iter().map(|pod| initial_pod_from_live_pod(pod, inventory)).collect();
+    let mut pods = app.pods.iter().map(|pod| initial_pod_from_live_pod(pod, inventory)).collect_vec();
     // Pods that a live workload failed to create must not count as healthy for its PodDisruptionBudget.
     let has_failed = is_live && !has_quota && !all_replicas_available(app);
     let missing = InitialPod { node: None, state: if has_failed { PodState::NotStarting } else { PodState::Ready } };

@@ -1,5 +1,6 @@
 //! Which nodes a workload's pods may run on: node selectors, required node affinity, `nodeName` and tolerations.
 
+use crate::base::Collect;
 use crate::config::selector::{HOSTNAME_LABEL, LabelRequirement, NODE_NAME_FIELD, Operator, Selector};
 use crate::config::taint::{Taint, Toleration};
 use crate::import::apps::scheduling::inventory::NodeInventory;
@@ -37,7 +38,7 @@ pub(crate) fn workload_node_selector_terms(app: &App<'_>) -> Vec<Selector> {
     node_selector_terms(app.pod_spec)
         .into_iter()
         .map(|term| term.without_keys(|key| is_daemon_pod && key == NODE_NAME_FIELD))
-        .collect()
+        .collect_vec()
 }
 
 /// Whether the key is an OS or architecture label. Selectors on those rarely exclude a node.
@@ -75,8 +76,8 @@ fn add_node_selector_key(
     };
     let is_pinned_to_unknown =
         !inventory.has_real_labels && terms.iter().flat_map(|term| &term.requirements).any(names_nodes);
-    let mut terms: Vec<Selector> =
-        terms.into_iter().map(|term| term.without_keys(|key| !inventory.has_node_data_for_label(key))).collect();
+    let mut terms =
+        terms.into_iter().map(|term| term.without_keys(|key| !inventory.has_node_data_for_label(key))).collect_vec();
     if terms.iter().any(Selector::is_empty) {
         terms.clear();
     }
@@ -120,8 +121,7 @@ fn effective_tolerations(app: &App<'_>, is_pinned: bool) -> Vec<Toleration> {
         let value = (at.text_at("operator") != Some("Exists")).then(|| text(at, "value").unwrap_or_default());
         Toleration { key: text(at, "key"), value, effect: text(at, "effect") }
     };
-    let mut all: Vec<Toleration> =
-        app.pod_spec.items_at("tolerations").filter(|at| !is_temporary(at)).map(toleration).collect();
+    let mut all = app.pod_spec.items_at("tolerations").filter(|at| !is_temporary(at)).map(toleration).collect_vec();
     all.extend(is_pinned.then(|| Toleration { key: None, value: None, effect: Some("NoSchedule".to_owned()) }));
     all
 }

@@ -1,6 +1,7 @@
 //! Imports the admission rules that reject new pods: ResourceQuotas, and LimitRanges that a pod template violates.
 
 use super::limit_ranges;
+use crate::base::Collect;
 use crate::import::apps::App;
 use crate::import::apps::label_index::WorkloadLabelIndex;
 use crate::import::objects::Object;
@@ -83,11 +84,11 @@ pub(crate) fn quota_tables_by_namespace<'a>(
     for objects in objects.chunk_by(|one, other| one.namespace == other.namespace) {
         let of_kind = |kind: Kind| objects.iter().filter(move |object| object.kind == kind);
         let Some(first) = of_kind(Kind::Quota).chain(of_kind(Kind::LimitRange)).next() else { continue };
-        let apps: Vec<&App<'_>> =
-            labels.workload_indices_in_namespace(first.namespace).iter().map(|index| &apps[*index]).collect();
-        let namespace = NamespaceWorkloadsAndLimits { apps, limit_ranges: of_kind(Kind::LimitRange).collect() };
-        let mut own: Vec<ScenarioTable> =
-            namespace.limit_ranges.iter().filter_map(|range| namespace.limit_range_as_quota_table(range)).collect();
+        let apps =
+            labels.workload_indices_in_namespace(first.namespace).iter().map(|index| &apps[*index]).collect_vec();
+        let namespace = NamespaceWorkloadsAndLimits { apps, limit_ranges: of_kind(Kind::LimitRange).collect_vec() };
+        let mut own =
+            namespace.limit_ranges.iter().filter_map(|range| namespace.limit_range_as_quota_table(range)).collect_vec();
         of_kind(Kind::Quota).for_each(|quota| own.extend(namespace.resource_quota_tables(quota, gaps)));
         tables.extend(own.into_iter().map(|table| (first.namespace, table)));
     }
@@ -154,7 +155,7 @@ fn build_quota_table<'n>(
     hard_limit: u64,
     usage_per_pod: impl Iterator<Item = (&'n App<'n>, u64)>,
 ) -> Option<ScenarioTable> {
-    let usage_per_pod: Vec<String> = usage_per_pod.map(|(app, amount)| format!("{} = {amount}", app.name)).collect();
+    let usage_per_pod = usage_per_pod.map(|(app, amount)| format!("{} = {amount}", app.name)).collect_vec();
     let (mut table, spot) = (ScenarioTable::new("[[resource_quota]]"), object.yaml.location());
     table.add_from_input("name", toml_string(name), spot);
     table.add_from_input("hard", hard_limit, spot);

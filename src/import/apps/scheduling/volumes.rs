@@ -1,6 +1,6 @@
 //! Persistent volumes, and the nodes to which they restrict a workload's pods.
 
-use crate::base::CollectBTreeSet;
+use crate::base::Collect;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
@@ -130,7 +130,7 @@ pub(crate) fn storage_class_of<'c, 'a>(
 fn placement_of_bound_volume(volume: &Object<'_>, is_shared: bool) -> VolumePlacement {
     let terms = volume.yaml.items_at("spec.nodeAffinity.required.nodeSelectorTerms");
     let rules = terms.flat_map(|term| term.items_at("matchExpressions").chain(term.items_at("matchFields")));
-    let keys: Vec<&str> = rules.filter_map(|rule| rule.text_at("key")).collect();
+    let keys = rules.filter_map(|rule| rule.text_at("key")).collect_vec();
     let is_source = |source: &str| volume.yaml.field("spec").is_some_and(|spec| spec.field(source).is_some());
     let is_attached = ["csi", "rbd", "iscsi", "fc"].into_iter().any(is_source)
         && !contains_any(volume.yaml.text_at("spec.csi.driver").unwrap_or_default(), &SHARED_FS_PROVISIONERS);

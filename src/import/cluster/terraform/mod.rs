@@ -8,6 +8,7 @@ mod gke;
 
 use super::upgrade_tools::strategy_of_largest_pool;
 use super::{Cluster, NodePool, Taint, UpgradeTool, to_owned_pairs};
+use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::{
     AKS_CLUSTER_TF_TYPE, AKS_NODE_POOL_TF_TYPE, EKS_CLUSTER_TF_TYPE, EKS_NODE_GROUP_TF_TYPE, GKE_CLUSTER_TF_TYPE,
@@ -97,7 +98,7 @@ impl<'a> Resource<'a> {
             let value = at.text_at("value").unwrap_or_default().to_owned();
             Some(Taint { key: at.text_at("key")?.to_owned(), value, effect: effect.to_owned() })
         };
-        self.items_at(path).filter_map(taint).collect()
+        self.items_at(path).filter_map(taint).collect_vec()
     }
 
     /// Sets a pool's node count, and its limits if it can be autoscaled.
@@ -140,7 +141,7 @@ pub(super) fn read_terraform_cluster(objects: &[Object<'_>]) -> Cluster {
         let cluster = definition.map(|it| it.0.name);
         pool.kind == Kind::TerraformPool && pool.yaml.text_at("cluster").is_none_or(|own| Some(own) == cluster)
     };
-    let pools: Vec<Resource<'_>> = objects.iter().filter(is_ours).copied().map(Resource).collect();
+    let pools = objects.iter().filter(is_ours).copied().map(Resource).collect_vec();
     let names = UniqueNameAllocator::with_reserved(super::nodes::RESERVED_POOL_NAMES);
     let mut reader = NodePoolReader { cluster_resource: definition, cluster: Cluster::default(), names };
     for resource in pools.iter().copied() {

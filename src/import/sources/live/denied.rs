@@ -11,6 +11,7 @@ use serde_json::json;
 use super::kubectl::{ListFailure, UnlistedResource};
 use super::resources::ApiResource;
 use super::schema;
+use crate::base::Collect;
 use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
 
@@ -39,7 +40,7 @@ pub(super) fn report_unlisted_resources(
     let (needed, harmless): (Vec<&UnlistedResource<'_>>, Vec<&UnlistedResource<'_>>) =
         unlisted.iter().partition(|unlisted| could_change_verdict(unlisted.resource));
     let role = ClusterRole::granting_list_access(&needed);
-    let mut warnings: Vec<Message> = needed.iter().map(|unlisted| unlisted_resource_warning(unlisted, &role)).collect();
+    let mut warnings = needed.iter().map(|unlisted| unlisted_resource_warning(unlisted, &role)).collect_vec();
     warnings.extend(harmless.iter().map(|unlisted| {
         let text = "the cluster did not list this custom kind; it declares no pods and owns no workload, so the \
                     verdict does not depend on it";

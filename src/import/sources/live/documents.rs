@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::base::CollectBTreeSet;
+use crate::base::Collect;
 use crate::import::sources::read::Files;
 use crate::import::syntax::parse::parse_manifest_file;
 use crate::import::syntax::tree::{Document, YamlNode, YamlRef, YamlValue};
@@ -30,7 +30,7 @@ pub(super) fn add_list_items(files: &mut Files, kubectl_outputs: Vec<Vec<u8>>) -
     objects.retain(|node| !describes_another_cluster(root_yaml_ref(node), own_cluster.as_ref()));
     for mut node in objects {
         let parts = ["kind", "metadata.namespace", "metadata.name"].map(|path| root_yaml_ref(&node).text_at(path));
-        let name = std::iter::once(CLUSTER_FILE_NAME).chain(parts.into_iter().flatten()).collect::<Vec<_>>().join("/");
+        let name = std::iter::once(CLUSTER_FILE_NAME).chain(parts.into_iter().flatten()).collect_vec().join("/");
         let lines_before = node.line.saturating_sub(1);
         shift_line_numbers(&mut node, lines_before);
         files.documents.push(Document { file_index: files.file_names.len() as u32, node });

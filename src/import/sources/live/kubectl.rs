@@ -8,7 +8,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use super::resources::{self, ApiResource, DiscoveredResources};
-use crate::base::Version;
+use crate::base::{Collect, Version};
 use crate::import::message::{Message, code};
 use crate::import::sources::subprocess::{self, ProgramOutput};
 use crate::import::syntax::versions::parse_version_and_has_patch;
@@ -73,7 +73,7 @@ impl<'a> Kubectl<'a> {
         let printed: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
         let found = printed["serverVersion"]["gitVersion"].as_str().and_then(parse_version_and_has_patch);
         let (server_version, _) = found.ok_or_else(|| kubectl.unexpected_output_error("version"))?;
-        kubectl.harmless_stderr_lines = output.stderr.lines().map(|line| line.trim().to_owned()).collect();
+        kubectl.harmless_stderr_lines = output.stderr.lines().map(|line| line.trim().to_owned()).collect_set();
         Ok((kubectl, server_version))
     }
 
@@ -109,7 +109,7 @@ impl<'a> Kubectl<'a> {
         let output = self
             .run_with_context(&[&["get", &names, "--all-namespaces", "--output=json"], flags].concat(), CALL_TIMEOUT)?;
         let errors: Vec<&str> =
-            if output.succeeded { Vec::new() } else { self.stderr_failure_lines(&output).collect() };
+            if output.succeeded { Vec::new() } else { self.stderr_failure_lines(&output).collect_vec() };
         let denied: Option<Vec<UnlistedResource<'r>>> =
             errors.iter().map(|line| parse_forbidden_error(line, resources)).collect();
         if let Some(denied) = denied.filter(|denied| output.succeeded || !denied.is_empty()) {
@@ -165,7 +165,7 @@ impl<'a> Kubectl<'a> {
 
     /// Builds the error for a call that reads no objects, whose stderr is therefore safe to show.
     fn connection_failed_error(&self, output: &ProgramOutput) -> Message {
-        let cause = self.stderr_failure_lines(output).collect::<Vec<_>>().join("; ");
+        let cause = self.stderr_failure_lines(output).collect_vec().join("; ");
         let help = match cause.contains("context") && cause.contains("does not exist") {
             true => "run `kubectl config get-contexts` to see the available contexts".to_owned(),
             false => format!("check your network and login with `kubectl --context {} version`", self.context),

@@ -12,7 +12,7 @@ mod schema;
 use std::sync::atomic::AtomicBool;
 
 use super::read::Files;
-use crate::base::Version;
+use crate::base::{Collect, Version};
 use crate::import::message::{Message, Unusable};
 use crate::import::syntax::tree::Location;
 use kubectl::{Kubectl, ListResults};
@@ -86,6 +86,6 @@ pub(crate) fn read_live_cluster(context: &str, files: &mut Files, cancel_flag: &
 pub fn gather_command(context: &str, stop: &AtomicBool) -> Result<Vec<String>, Unusable> {
     let discovery = Kubectl::connect(context, stop).and_then(|(kubectl, _)| kubectl.discover_api_resources());
     let discovery = discovery.map_err(|error| Unusable { messages: vec![error] })?;
-    let names = resources::kubectl_get_argument(&discovery.resources_to_list().collect::<Vec<_>>());
+    let names = resources::kubectl_get_argument(&discovery.resources_to_list().collect_vec());
     Ok(["kubectl", "--context", context, "get", &names, "-A", "-o", "yaml"].map(str::to_owned).to_vec())
 }

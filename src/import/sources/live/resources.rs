@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::base::Collect;
 use crate::import::objects::kinds::Kind;
 
 /// The built-in resources that an import reads. A macro, because `concat!` accepts only literals.
@@ -78,7 +79,7 @@ pub(super) struct ApiResource {
 impl ApiResource {
     /// Parses an output line of `kubectl api-resources`: NAME, optional SHORTNAMES, APIVERSION, NAMESPACED and KIND.
     fn parse_api_resources_row(row: &str) -> Option<ApiResource> {
-        let columns: Vec<&str> = row.split_whitespace().collect();
+        let columns = row.split_whitespace().collect_vec();
         let [name, .., api_version, "true" | "false", kind] = columns[..] else { return None };
         let group = api_version.rsplit_once('/').map_or("", |(group, _)| group);
         Some(ApiResource { group: group.to_owned(), name: name.to_owned(), kind: kind.to_owned() })
@@ -125,7 +126,7 @@ fn is_skipped_group(group: &str) -> bool {
 
 /// The argument of `kubectl get` for these resources.
 pub(super) fn kubectl_get_argument(resources: &[&ApiResource]) -> String {
-    resources.iter().map(|resource| resource.qualified_name()).collect::<Vec<_>>().join(",")
+    resources.iter().map(|resource| resource.qualified_name()).collect_vec().join(",")
 }
 
 /// The API resources that a cluster serves.
@@ -146,7 +147,7 @@ impl DiscoveredResources {
             rows.lines().map(ApiResource::parse_api_resources_row).collect::<Option<_>>()?;
         let unavailable_groups = unavailable_groups.filter(|group| !is_skipped_group(group)).map(str::to_owned);
         let has_pods = served.iter().any(|resource| resource.qualified_name() == "pods");
-        has_pods.then(|| DiscoveredResources { served, unavailable_groups: unavailable_groups.collect() })
+        has_pods.then(|| DiscoveredResources { served, unavailable_groups: unavailable_groups.collect_set() })
     }
 
     /// The resources to list, ordered by group and name.

@@ -1,6 +1,6 @@
 //! Finds the custom kinds whose OpenAPI schema shows that they cannot run pods.
 
-use crate::base::CollectBTreeSet;
+use crate::base::Collect;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;

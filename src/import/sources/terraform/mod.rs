@@ -9,11 +9,10 @@ mod attributes;
 mod sensitive;
 mod show;
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::read::Files;
-use crate::base::CollectBTreeSet;
+use crate::base::Collect;
 use crate::import::message::{Message, code};
 use crate::import::syntax::tree::Document;
 
@@ -88,8 +87,7 @@ impl Files {
     /// them.
     fn drop_unread_tf_file_warnings(&mut self) {
         let resources = self.documents.iter().filter(|document| show::is_terraform_resource(&document.node));
-        let read: BTreeSet<&str> =
-            resources.map(|document| self.file_names[document.file_index as usize].as_str()).collect_set();
+        let read = resources.map(|document| self.file_names[document.file_index as usize].as_str()).collect_set();
         let is_unread = |file: &str| has_terraform_extension(Path::new(file)) && !read.contains(file);
         let is_superseded = |message: &Message| {
             message.code == code::TERRAFORM && message.place.rsplit_once(':').is_some_and(|(file, _)| is_unread(file))

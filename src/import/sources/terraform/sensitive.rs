@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
+use crate::base::Collect;
 use crate::import::syntax::tree::{YamlNode, YamlValue};
 
 /// The shortest sensitive text, in bytes, that is also withheld where it is not marked. Shorter ones, such as "1" or
@@ -26,7 +27,7 @@ pub(super) struct MaskedJson<'j> {
 
 impl<'j> MaskedJson<'j> {
     pub(super) fn new(raw: &'j Value, masks: impl IntoIterator<Item = &'j Value>) -> MaskedJson<'j> {
-        MaskedJson { raw, masks: masks.into_iter().filter(|mask| !mask.is_null()).collect() }
+        MaskedJson { raw, masks: masks.into_iter().filter(|mask| !mask.is_null()).collect_vec() }
     }
 
     fn is_sensitive(&self) -> bool {
@@ -120,9 +121,9 @@ impl<'j> SensitiveStrings<'j> {
         }
         let mut copy = |part: &MaskedJson<'_>| self.copy_non_sensitive_parts(part, line, is_incomplete);
         let value = match value.raw {
-            Value::Array(_) => YamlValue::List(value.items().filter_map(|item| copy(&item)).collect()),
+            Value::Array(_) => YamlValue::List(value.items().filter_map(|item| copy(&item)).collect_vec()),
             Value::Object(_) => {
-                YamlValue::Map(value.entries().filter_map(|(key, part)| Some((key.into(), copy(&part)?))).collect())
+                YamlValue::Map(value.entries().filter_map(|(key, part)| Some((key.into(), copy(&part)?))).collect_vec())
             }
             Value::String(text) => YamlValue::Scalar { text: text.as_str().into(), quoted: true },
             Value::Null | Value::Bool(_) | Value::Number(_) => {

@@ -15,7 +15,7 @@ use super::attributes::{
     SUBNET_ATTRIBUTES,
 };
 use super::sensitive::{MaskedJson, SensitiveStrings};
-use crate::base::CollectBTreeMap;
+use crate::base::Collect;
 use crate::config::code as config_code;
 use crate::import::message::{Message, code};
 use crate::import::objects::kinds::{GKE_CLUSTER_TF_TYPE, TERRAFORM_PSEUDO_API_GROUP};
@@ -107,7 +107,7 @@ fn json_array_items(list: &Value) -> impl Iterator<Item = &Value> {
 fn module_resources(module: &Value) -> Vec<&Value> {
     json_array_items(&module["resources"])
         .chain(json_array_items(&module["child_modules"]).flat_map(module_resources))
-        .collect()
+        .collect_vec()
 }
 
 fn address_of(resource: &Value) -> &str {
@@ -118,7 +118,7 @@ fn address_of(resource: &Value) -> &str {
 fn resources_and_secrets(root: &Value) -> (Vec<Resource<'_>>, SensitiveStrings<'_>) {
     let current = root.get("planned_values").unwrap_or(&root["values"]);
     let prior = &root["prior_state"]["values"];
-    let changes: BTreeMap<&str, &Value> =
+    let changes =
         json_array_items(&root["resource_changes"]).map(|change| (address_of(change), &change["change"])).collect_map();
     let change_of = |resource: &Value| changes.get(address_of(resource)).copied().unwrap_or(&Value::Null);
     let mut secrets = SensitiveStrings::default();
@@ -171,7 +171,7 @@ fn pools_defined_in_cluster<'j>(
     let Some(block) = service.inline_pools.filter(|_| !cluster.is_true_at("enable_autopilot")) else {
         return Vec::new();
     };
-    let listed = |list: Option<MaskedJson<'j>>| list.map_or_else(Vec::new, |list| list.items().collect());
+    let listed = |list: Option<MaskedJson<'j>>| list.map_or_else(Vec::new, |list| list.items().collect_vec());
     let old = listed(cluster.values_before_apply.as_ref().and_then(|before| before.get(block)));
     let pool = |(index, values): (usize, MaskedJson<'j>)| Resource {
         address: format!("{}.{block}[{index}]", cluster.address),
@@ -180,7 +180,7 @@ fn pools_defined_in_cluster<'j>(
         values_before_apply: old.iter().find(|old| old.raw["name"] == values.raw["name"]).cloned(),
         values,
     };
-    let mut pools: Vec<Resource<'j>> = listed(cluster.attribute(block)).into_iter().enumerate().map(pool).collect();
+    let mut pools = listed(cluster.attribute(block)).into_iter().enumerate().map(pool).collect_vec();
     pools.retain(|pool| {
         let name = pool.unredacted_text("name");
         let is_removed = cluster.is_true_at("remove_default_node_pool") && name == Some(GKE_DEFAULT_POOL_NAME);
@@ -221,7 +221,7 @@ struct TerraformShowReader<'r, 'j> {
 
 impl<'r, 'j> TerraformShowReader<'r, 'j> {
     fn managed_resources_of_type(&self, resource_type: &str) -> Vec<&'r Resource<'j>> {
-        self.resources.iter().filter(|it| it.is_managed && it.resource_type == resource_type).collect()
+        self.resources.iter().filter(|it| it.is_managed && it.resource_type == resource_type).collect_vec()
     }
 
     /// The first line that mentions the resource at `address`.
@@ -242,7 +242,7 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
         for cluster in &clusters {
             let (address, line) = (cluster.address.as_str(), self.first_line_mentioning(&cluster.address));
             self.add_resource_as_document(cluster, service.cluster_attributes, None, line);
-            let own: Vec<&Resource<'j>> = pools.iter().copied().filter(|pool| owner(pool) == Some(address)).collect();
+            let own = pools.iter().copied().filter(|pool| owner(pool) == Some(address)).collect_vec();
             for pool in pools_defined_in_cluster(cluster, service, &own) {
                 self.add_resource_as_document(&pool, service.pool_attributes, Some(address), line);
             }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 use super::row::VariantRuns;
-use crate::base::{CollectBTreeMap, CollectBTreeSet, DynSort};
+use crate::base::{Collect, DynSort};
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Sources, Table, Value, ValueKind, parse};
 use crate::scenario::{self, Scenario};
@@ -56,12 +56,17 @@ pub(super) fn unintended_differences(variants: &[VariantRuns<'_>]) -> Vec<Settin
     let describe = |key: String, kind, values: &[Option<String>]| {
         let named =
             variants.iter().zip(values).filter_map(|(it, value)| Some((it.variant.name.clone(), value.clone()?)));
-        SettingDifference { key, kind, values: named.collect(), message: describe_difference(kind, variants, values) }
+        SettingDifference {
+            key,
+            kind,
+            values: named.collect_map(),
+            message: describe_difference(kind, variants, values),
+        }
     };
     let ignored = ignored.into_iter().map(|(key, values)| describe(key.to_owned(), DifferenceKind::Ignored, &values));
     let defaults =
         differing_defaults(variants).into_iter().map(|(key, values)| describe(key, DifferenceKind::Default, &values));
-    ignored.chain(defaults).collect()
+    ignored.chain(defaults).collect_vec()
 }
 
 /// Each variant's value of every setting whose default differs.
@@ -87,8 +92,7 @@ fn differing_defaults(variants: &[VariantRuns<'_>]) -> BTreeMap<String, Vec<Opti
         preset.is_some_and(|(defaults, all)| defaults.len() < 2 && all.len() > 1)
     };
     let differing = seen.iter().filter(|(path, (defaults, _))| defaults.len() > 1 && !follows_varied_preset(path));
-    let mut values: BTreeMap<String, Vec<Option<String>>> =
-        differing.map(|(path, _)| (path.clone(), vec![])).collect_map();
+    let mut values = differing.map(|(path, _)| (path.clone(), vec![])).collect_map();
     for plan in plans() {
         let mut settings = effective_settings(plan);
         values.iter_mut().for_each(|(path, values)| values.push(settings.remove(path)));
@@ -103,7 +107,7 @@ fn merge_paths_into_wildcards<'p>(
 ) -> BTreeMap<String, Vec<Option<String>>> {
     let mut families: BTreeMap<String, Vec<&String>> = BTreeMap::new();
     for path in all_paths {
-        if let [table @ ("node_pool" | "app"), _, rest] = path.splitn(3, '.').collect::<Vec<_>>()[..] {
+        if let [table @ ("node_pool" | "app"), _, rest] = path.splitn(3, '.').collect_vec()[..] {
             families.entry(format!("{table}.*.{rest}")).or_default().push(path);
         }
     }
@@ -182,11 +186,11 @@ fn describe_difference(kind: DifferenceKind, variants: &[VariantRuns<'_>], value
         let is_uniform = by_strategy.get(strategy).is_some_and(|values| values.len() == 1);
         owners.entry(value).or_default().insert(if is_uniform { strategy } else { &it.variant.name });
     }
-    let mut parts: Vec<(Vec<&str>, &str)> = owners.into_iter().map(|(value, of)| (Vec::from_iter(of), value)).collect();
+    let mut parts = owners.into_iter().map(|(value, of)| (Vec::from_iter(of), value)).collect_vec();
     parts.dyn_sort();
     let part = |(owners, value): &(Vec<&str>, &str)| match kind {
         DifferenceKind::Default => format!("{value} with {}", owners.join(", ")),
         DifferenceKind::Ignored => format!("ignored by {}", owners.join(", ")),
     };
-    parts.iter().map(part).collect::<Vec<_>>().join("; ")
+    parts.iter().map(part).collect_vec().join("; ")
 }

@@ -4,7 +4,6 @@ mod differences;
 mod risk;
 mod row;
 
-use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
 
 use serde::Serialize;
@@ -15,7 +14,7 @@ use self::row::VariantRuns;
 pub use self::row::{FinalState, Row, Spread};
 use super::drawn::Drawn;
 use super::ranking::{self, Difference, NoWinner, Tie};
-use crate::base::{CollectBTreeSet, DynSort};
+use crate::base::{Collect, DynSort};
 use crate::prove::assess::risk::FailureRate;
 use crate::prove::explore::alike::Part;
 use crate::prove::explore::search::ENUMERATED_SEED;
@@ -172,7 +171,7 @@ pub fn compare_risks(
     let (review, variants) = &review_variant_assumptions(variants, work.stop)?;
     let mut runner = BatchRunner::new(work)?;
     let all_runs = simulate_variants_on_seeds(variants, &Vec::from_iter(1..=seeds), &mut runner)?;
-    let fired: BTreeSet<&str> = all_runs.iter().flatten().flat_map(|run| &run.fired).map(String::as_str).collect_set();
+    let fired = all_runs.iter().flatten().flat_map(|run| &run.fired).map(String::as_str).collect_set();
     let any_upgrades = variants.iter().any(|variant| changes_kubernetes_version(&variant.plan));
     let undescribed = Cell::default();
     let runs_of = |(index, (variant, runs))| VariantRuns {
@@ -182,7 +181,7 @@ pub fn compare_risks(
         faults_fired_in_any_variant: &fired,
         skips_upgrade: any_upgrades && variant.plan.strategy.entry.target == Target::Ignored,
     };
-    let inputs: Vec<VariantRuns<'_>> = variants.iter().zip(&all_runs).enumerate().map(runs_of).collect();
+    let inputs = variants.iter().zip(&all_runs).enumerate().map(runs_of).collect_vec();
     let stop = runner.stop_flag();
     let mut rows: Vec<Row> =
         runner.map_parallel(&inputs, |runs| runs.summarize(stop)).into_iter().collect::<Result<_, _>>()?;
@@ -217,7 +216,7 @@ pub fn compare_risks(
         settings: Vec::new(),
         failure_rate: risk.map(|options| options.failure_rate),
         fault_invariants: risk.and_then(|options| options.proof.laws.clone()),
-        fault_kinds: risk.iter().flat_map(|options| &options.proof.kinds).map(|kind| kind.entry.name).collect(),
+        fault_kinds: risk.iter().flat_map(|options| &options.proof.kinds).map(|kind| kind.entry.name).collect_vec(),
         rows,
         pairs: ranking.pairs,
         ties: ranking.ties,
@@ -239,7 +238,7 @@ fn changes_kubernetes_version(plan: &Scenario) -> bool {
 /// # Errors
 /// If a run could not finish.
 pub fn draw_part(variants: &[Variant], seeds: u64, part: Part, work: &mut Work<'_>) -> Result<u64, Failed> {
-    let own: Vec<u64> = (1..=seeds).filter(|seed| part.shard_contains_seed(*seed)).collect();
+    let own = (1..=seeds).filter(|seed| part.shard_contains_seed(*seed)).collect_vec();
     let (_, variants) = &review_variant_assumptions(variants, work.stop)?;
     let all_runs = simulate_variants_on_seeds(variants, &own, &mut BatchRunner::new(work)?)?;
     Ok(all_runs.iter().map(|runs| runs.len() as u64).sum())
@@ -252,7 +251,7 @@ fn review_variant_assumptions(
     stop: &AtomicBool,
 ) -> Result<(AssumptionReview, Vec<Variant>), Failed> {
     // The order in which the variants were given must not affect the result.
-    let mut plans: Vec<&Scenario> = variants.iter().map(|variant| &variant.plan).collect();
+    let mut plans = variants.iter().map(|variant| &variant.plan).collect_vec();
     plans.dyn_sort_by_key(|&plan| &plan.hash);
     let mut review = AssumptionReview::keeping_assumed_values(ENUMERATED_SEED);
     for plan in plans {
@@ -264,7 +263,7 @@ fn review_variant_assumptions(
     }
     let basis =
         |it: &Variant| Variant { name: it.name.clone(), plan: review.scenario_to_simulate(&it.plan).into_owned() };
-    let variants = variants.iter().map(basis).collect();
+    let variants = variants.iter().map(basis).collect_vec();
     Ok((review, variants))
 }
 
@@ -294,7 +293,7 @@ fn simulate_variants_on_seeds(
             PendingRun { variant_index: variant, seed, stored_result: runner.stored_run(&name), storage_key: name }
         };
         let due = (0..variants.len()).flat_map(|variant| round.iter().map(move |seed| (variant, *seed)));
-        let jobs: Vec<PendingRun> = due.map(job).collect();
+        let jobs = due.map(job).collect_vec();
         let runs = runner.map_parallel(&jobs, |job| match &job.stored_result {
             Some(run) => Ok(run.clone()),
             None => {

@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 use serde::Serialize;
 
 use super::{Variant, VariantRisk};
-use crate::base::{CollectBTreeMap, CollectBTreeSet, DynSort, Ratio};
+use crate::base::{Collect, DynSort, Ratio};
 use crate::prove::comparison::drawn::{Drawn, Ending, to_seconds};
 use crate::prove::comparison::sweep::Sweep;
 use crate::prove::explain;
@@ -246,7 +246,7 @@ impl VariantRuns<'_> {
     fn least_ready_workload(&self) -> Option<(String, f64)> {
         let apps = self.variant.plan.spec.apps.iter();
         // A run's Ready counts are ordered by workload name, so sort the replicas likewise.
-        let replicas: BTreeMap<&str, u32> = apps.map(|app| (app.name.as_str(), app.replicas)).collect_map();
+        let replicas = apps.map(|app| (app.name.as_str(), app.replicas)).collect_map();
         let share = |(index, (name, replicas)): (usize, (&str, u32))| {
             let least = self.runs.iter().filter_map(|run| run.ready.get(index)).min()?;
             (replicas > 0).then(|| (name.to_owned(), *least as f64 / f64::from(replicas)))
@@ -267,7 +267,7 @@ impl VariantRuns<'_> {
         let Some(seed) = self.first_seed_where(|run| !run.is_completed()) else { return Ok(None) };
         let outcome = self.rerun(seed, false, stop)?.outcome;
         let pools = self.variant.plan.spec.pools.iter();
-        let untouched: BTreeSet<&String> = pools.filter(|pool| !pool.upgrade).map(|pool| &pool.name).collect_set();
+        let untouched = pools.filter(|pool| !pool.upgrade).map(|pool| &pool.name).collect_set();
         let is_upgraded = |count: &NodeCount| count.pool.as_ref().is_none_or(|pool| !untouched.contains(pool));
         Ok(Some(FinalState {
             seed,
@@ -276,7 +276,7 @@ impl VariantRuns<'_> {
             blocker: outcome.upgrade.blocker,
             rolled_back: outcome.upgrade.rolled_back,
             rollback_s: outcome.upgrade.rollback_s,
-            nodes: outcome.final_nodes.into_iter().filter(is_upgraded).collect(),
+            nodes: outcome.final_nodes.into_iter().filter(is_upgraded).collect_vec(),
         }))
     }
 
@@ -289,7 +289,7 @@ impl VariantRuns<'_> {
         let finished = self.rerun(refuted.unwrap_or(1), refuted.is_some(), stop)?;
         let mut lines = Vec::new();
         if !losses_by_cause.is_empty() {
-            let causes = losses_by_cause.iter().map(|(cause, lost)| (cause.as_str(), *lost as f64)).collect();
+            let causes = losses_by_cause.iter().map(|(cause, lost)| (cause.as_str(), *lost as f64)).collect_vec();
             lines.push(format!("lost requests by cause: {}", format_shares(causes, losses_by_cause.len())));
         }
         match refuted.zip(finished.outcome.reasons.first()) {
@@ -312,7 +312,7 @@ fn sum_by_key<K: Ord>(items: impl Iterator<Item = (K, u64)>) -> BTreeMap<K, u64>
 }
 
 fn sorted(values: impl Iterator<Item = u64>) -> Vec<u64> {
-    let mut ascending: Vec<u64> = values.collect();
+    let mut ascending = values.collect_vec();
     ascending.dyn_sort();
     ascending
 }
@@ -329,7 +329,7 @@ fn format_shares(mut parts: Vec<(&str, f64)>, max_parts: usize) -> String {
     let total = parts.iter().map(|(_, part)| part).sum::<f64>().max(f64::MIN_POSITIVE);
     parts.dyn_sort_by(|one, other| other.1.total_cmp(&one.1));
     let shares = parts.iter().take(max_parts).map(|(name, part)| format!("{name} {:.0}%", part / total * 100.0));
-    shares.collect::<Vec<_>>().join(", ")
+    shares.collect_vec().join(", ")
 }
 
 fn longest_phases(outcome: &Outcome) -> Option<String> {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::nodes::{Labels, ParsedNode, ParsedNodeGroup};
 use super::pods::{ParsedPodPlacement, ParsedTopologyTerm};
-use crate::base::{CollectBTreeSet, DynSort, Id};
+use crate::base::{Collect, DynSort, Id};
 use crate::config::selector::{HOSTNAME_LABEL, NODE_NAME_FIELD, Selector, ZONE_LABEL};
 use crate::config::taint::{CONTROL_PLANE_TAINT_KEY, Taint, Toleration};
 use crate::config::{Diagnostics, Problem, code};
@@ -48,10 +48,10 @@ pub(in crate::scenario) fn compile_cluster_layout(
         let mut groups = parsed_layout
             .node_groups()
             .map(|(pool, group)| compiler.compile_node_group_layout(pool, group))
-            .collect::<Vec<_>>()
+            .collect_vec()
             .into_iter();
         layout.control_plane = groups.next().unwrap_or_default();
-        layout.pools = groups.collect();
+        layout.pools = groups.collect_vec();
         layout.apps = compiler.compile_workload_layouts(&parsed_layout.apps);
     }
     layout.control_plane.hidden_from_scheduler = parsed_layout.hides_control_plane;
@@ -71,7 +71,7 @@ fn update_spec_from_layout(spec: &mut Spec, layout: &ClusterLayout) {
         let sites = groups().flat_map(|pool| layout.initial_node_locations(spec, pool));
         (app, sites.filter(|site| layout.node_allows_workload(spec, app, *site)).count() as u32)
     };
-    let daemons: Vec<_> = spec.apps.ids().filter(|app| spec.apps[*app].is_daemon()).map(nodes_of).collect();
+    let daemons = spec.apps.ids().filter(|app| spec.apps[*app].is_daemon()).map(nodes_of).collect_vec();
     for (app, nodes) in daemons {
         spec.apps[app].replicas = nodes;
     }
@@ -96,18 +96,17 @@ struct LayoutCompiler<'k> {
 impl<'k> LayoutCompiler<'k> {
     fn new(keys: &'k ParsedLayout<'k>, spec: &'k Spec, problems: &'k Diagnostics) -> LayoutCompiler<'k> {
         let nodes = keys.node_groups().flat_map(|(_, group)| &group.nodes);
-        let zones: BTreeSet<&str> = nodes.filter_map(|node| node.zone.as_deref()).collect_set();
+        let zones = nodes.filter_map(|node| node.zone.as_deref()).collect_set();
         let topologies =
             keys.apps.iter().flat_map(|app| app.affinity_and_spread_terms()).map(|term| term.topology.as_str());
-        let topologies: BTreeSet<&str> = topologies.filter(|key| *key != HOSTNAME_LABEL).collect_set();
-        let classes: BTreeSet<SelectorsAndTolerations<'k>> =
-            keys.apps.iter().map(|app| selectors_and_tolerations(app)).collect_set();
+        let topologies = topologies.filter(|key| *key != HOSTNAME_LABEL).collect_set();
+        let classes = keys.apps.iter().map(|app| selectors_and_tolerations(app)).collect_set();
         LayoutCompiler {
             spec,
             problems,
-            zones: zones.into_iter().collect(),
-            topologies: topologies.into_iter().map(|key| (key, BTreeMap::new())).collect(),
-            classes: classes.into_iter().collect(),
+            zones: zones.into_iter().collect_vec(),
+            topologies: topologies.into_iter().map(|key| (key, BTreeMap::new())).collect_vec(),
+            classes: classes.into_iter().collect_vec(),
             nodes: BTreeMap::new(),
             next_node: 0,
         }
@@ -127,7 +126,7 @@ impl<'k> LayoutCompiler<'k> {
             self.problems.report(Problem::error(code::VALUE, message, extra.name.place).help(help));
         }
         let implied = (pool.is_none() && !plane.schedulable).then(|| Taint::new(CONTROL_PLANE_TAINT_KEY, "NoSchedule"));
-        let taints = parsed_group.taints.clone().unwrap_or_else(|| implied.into_iter().collect());
+        let taints = parsed_group.taints.clone().unwrap_or_else(|| implied.into_iter().collect_vec());
         let (capacity, first_node) = (Capacity::of_node_group(self.spec, pool), self.next_node);
         self.next_node = first_node.saturating_add(count);
         let (mut nodes, mut labels) = (Vec::new(), Vec::new());
@@ -147,8 +146,8 @@ impl<'k> LayoutCompiler<'k> {
             labels.push((zone, own_labels));
         }
         let zones: BTreeSet<ZoneId> = match parsed_group.nodes.iter().any(|node| node.zone.is_some()) {
-            true => nodes.iter().map(|node| node.zone).collect(),
-            false => (0..zone_count.max(1)).map(ZoneId).collect(),
+            true => nodes.iter().map(|node| node.zone).collect_set(),
+            false => (0..zone_count.max(1)).map(ZoneId).collect_set(),
         };
         let mut launched = |zone: ZoneId| {
             let labels = self.labels_for_new_node(parsed_group, zone, &labels);
@@ -156,7 +155,7 @@ impl<'k> LayoutCompiler<'k> {
         };
         NodeGroupLayout {
             first_node,
-            zones: zones.into_iter().map(&mut launched).collect(),
+            zones: zones.into_iter().map(&mut launched).collect_vec(),
             nodes,
             hidden_from_scheduler: false,
         }
@@ -179,7 +178,7 @@ impl<'k> LayoutCompiler<'k> {
         let mut peers = existing_nodes.iter().filter(|(other, _)| *other == zone).map(|(_, labels)| labels);
         let Some(mut shared) = peers.next().cloned() else {
             let name = self.zones.get(zone.index()).map_or_else(|| format!("zone-{}", zone.0 + 1), ToString::to_string);
-            return std::iter::once((ZONE_LABEL.to_owned(), name)).chain(parsed_group.labels.clone()).collect();
+            return std::iter::once((ZONE_LABEL.to_owned(), name)).chain(parsed_group.labels.clone()).collect_map();
         };
         peers.for_each(|labels| shared.retain(|key, value| labels.get(key) == Some(value)));
         shared.retain(|key, _| key != HOSTNAME_LABEL && key != NODE_NAME_FIELD);
@@ -187,7 +186,7 @@ impl<'k> LayoutCompiler<'k> {
     }
 
     fn compile_node_profile(&mut self, labels: &Labels, taints: &[Taint], capacity: Capacity) -> NodeProfile {
-        let pairs: Vec<(&str, &str)> = labels.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
+        let pairs = labels.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect_vec();
         let access = |(selectors, tolerations): &SelectorsAndTolerations<'_>| NodeEligibility {
             selected: selectors.is_empty() || selectors.iter().any(|selector| selector.fits(&pairs)),
             tolerated: taints.iter().all(|taint| taint.allows_scheduling(tolerations)),
@@ -196,31 +195,31 @@ impl<'k> LayoutCompiler<'k> {
             let next = known.len() as u32;
             labels.get(*key).map(|value| *known.entry(value.clone()).or_insert(next))
         };
-        let domains = self.topologies.iter_mut().map(domain).collect();
+        let domains = self.topologies.iter_mut().map(domain).collect_vec();
         NodeProfile {
             capacity,
             topology_domains: domains,
-            eligibility_by_class: self.classes.iter().map(access).collect(),
+            eligibility_by_class: self.classes.iter().map(access).collect_vec(),
         }
     }
 
     fn compile_workload_layouts(&self, placements: &[&'k ParsedPodPlacement]) -> Vec<WorkloadLayout> {
-        let names = self.spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect();
-        let mut apps: Vec<WorkloadLayout> = self
+        let names = self.spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect_map();
+        let mut apps = self
             .spec
             .apps
             .ids()
             .zip(placements)
             .map(|(id, app)| self.compile_workload_layout(id, app, &names))
-            .collect();
+            .collect_vec();
         let mut by_port: BTreeMap<&str, Vec<AppId>> = BTreeMap::new();
         for (id, app) in self.spec.apps.ids().zip(placements) {
             app.host_ports.iter().for_each(|port| by_port.entry(port).or_default().push(id));
         }
-        let declared: Vec<PodRules> = apps.iter().map(|app| app.rules.clone()).collect();
+        let declared = apps.iter().map(|app| app.rules.clone()).collect_vec();
         for (id, rules) in self.spec.apps.ids().zip(declared) {
             let users = placements[id.index()].host_ports.iter().flat_map(|port| &by_port[port.as_str()]);
-            apps[id.index()].rules.port_conflicts = users.copied().collect_set().into_iter().collect();
+            apps[id.index()].rules.port_conflicts = users.copied().collect_set().into_iter().collect_vec();
             for term in &rules.anti_affinity {
                 for other in term.apps.iter().filter(|other| **other != id) {
                     apps[other.index()].rules.anti_affinity.push(AffinityTerm { apps: vec![id], key: term.key });
@@ -241,7 +240,7 @@ impl<'k> LayoutCompiler<'k> {
         let term = |term: &ParsedTopologyTerm| {
             let apps = term.apps.iter().filter_map(|app| app.resolve(app_ids_by_name, "workload", self.problems));
             let label = self.topologies.iter().position(|(key, _)| *key == term.topology);
-            let apps = apps.collect_set().into_iter().collect();
+            let apps = apps.collect_set().into_iter().collect_vec();
             AffinityTerm { apps, key: label.map_or(TopologyKey::Host, TopologyKey::Label) }
         };
         let spreads = placement.spreads.iter().map(|spread| {
@@ -250,14 +249,14 @@ impl<'k> LayoutCompiler<'k> {
             let (max_skew, min_domains) = (spread.max_skew, spread.min_domains);
             SpreadConstraint { apps, key, max_skew, min_domains, honors_taints, honors_affinity }
         });
-        let terms: Vec<AffinityTerm> = placement.affinity.iter().map(term).collect();
+        let terms = placement.affinity.iter().map(term).collect_vec();
         let mut matching_all = terms.first().map_or_else(Vec::new, |term| term.apps.clone());
         matching_all.retain(|app| terms.iter().all(|term| term.apps.contains(app)));
         let rules = PodRules {
             port_conflicts: Vec::new(),
-            spreads: spreads.collect(),
-            anti_affinity: placement.anti_affinity.iter().map(term).collect(),
-            affinity: terms.iter().map(|term| AffinityTerm { apps: matching_all.clone(), key: term.key }).collect(),
+            spreads: spreads.collect_vec(),
+            anti_affinity: placement.anti_affinity.iter().map(term).collect_vec(),
+            affinity: terms.iter().map(|term| AffinityTerm { apps: matching_all.clone(), key: term.key }).collect_vec(),
         };
         let tolerates = |key: &str, effect: &str| Taint::new(key, effect).allows_scheduling(&placement.tolerations);
         WorkloadLayout {
@@ -288,7 +287,7 @@ impl<'k> LayoutCompiler<'k> {
                 let node = pod.node.as_ref().and_then(|node| node.resolve(&self.nodes, "node", self.problems));
                 InitialPod { node, health: pod.health, is_pending: pod.is_pending }
             })
-            .collect();
+            .collect_vec();
         if !app.is_stateful() {
             pods.dyn_sort_by_key(|pod| pod.health == PodHealth::Ready);
         }
@@ -305,5 +304,5 @@ fn selectors_and_tolerations(app: &ParsedPodPlacement) -> SelectorsAndToleration
 fn effective_node_labels(group: &ParsedNodeGroup, node: &ParsedNode) -> Labels {
     let names = [HOSTNAME_LABEL, NODE_NAME_FIELD].map(|key| (key.to_owned(), node.name.name.clone()));
     let zone = node.zone.clone().map(|zone| (ZONE_LABEL.to_owned(), zone));
-    names.into_iter().chain(zone).chain(group.labels.clone()).chain(node.labels.clone()).collect()
+    names.into_iter().chain(zone).chain(group.labels.clone()).chain(node.labels.clone()).collect_map()
 }

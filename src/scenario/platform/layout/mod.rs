@@ -20,6 +20,7 @@ pub(in crate::scenario) use pods::ParsedPodPlacement;
 pub(in crate::scenario) use quota::read_quotas;
 pub(in crate::scenario) use subnet::read_subnets;
 
+use crate::base::Collect;
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Item, Place, Problem, Reader, code, nearest};
 
@@ -41,7 +42,7 @@ impl<'a> KeyRecordingReader<'_, 'a> {
 fn parse_string_or_array<T: FromStr<Err = String>>(item: &Item<'_>) -> Vec<T> {
     let items = if item.is_string() { vec![item.clone()] } else { item.items() };
     let parse = |item: &Item<'_>| item.string()?.parse().map_or_else(|why: String| item.report_invalid(&why), Some);
-    items.iter().filter_map(parse).collect()
+    items.iter().filter_map(parse).collect_vec()
 }
 
 /// The name of a workload or node, and where the scenario refers to it.

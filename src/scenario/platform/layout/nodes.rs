@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{KeyRecordingReader, NameReference, parse_string_or_array};
-use crate::base::Version;
+use crate::base::{Collect, Version};
 use crate::config::taint::Taint;
 use crate::config::{Item, Reader, Resource, ValueKind};
 
@@ -54,14 +54,14 @@ impl ParsedNodeGroup {
             ),
             Some(_) | None => Some(listed.tables()),
         };
-        let nodes = tables.into_iter().flatten().filter_map(read_node).collect();
+        let nodes = tables.into_iter().flatten().filter_map(read_node).collect_vec();
         ParsedNodeGroup { labels, taints, nodes, toml_lines: keys.toml_lines }
     }
 }
 
 fn read_labels(item: &Item<'_>) -> Labels {
     let entries = item.entries().into_iter();
-    entries.filter_map(|(key, value)| Some((key.name.clone(), value.string()?.to_owned()))).collect()
+    entries.filter_map(|(key, value)| Some((key.name.clone(), value.string()?.to_owned()))).collect_map()
 }
 
 fn read_node(mut reader: Reader<'_>) -> Option<ParsedNode> {

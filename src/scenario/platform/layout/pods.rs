@@ -1,6 +1,7 @@
 //! Reads a workload's scheduling constraints and initial pods.
 
 use super::{KeyRecordingReader, NameReference, parse_string_or_array};
+use crate::base::Collect;
 use crate::config::selector::Selector;
 use crate::config::taint::Toleration;
 use crate::config::{Item, Place, Reader, code};
@@ -64,7 +65,7 @@ pub(super) struct ParsedInitialPod {
 impl ParsedPodPlacement {
     pub(in crate::scenario) fn read(reader: &mut Reader<'_>) -> ParsedPodPlacement {
         let mut keys = KeyRecordingReader { reader, toml_lines: Vec::new() };
-        let terms = |item: Item<'_>| item.tables().into_iter().map(read_affinity_term_table).collect();
+        let terms = |item: Item<'_>| item.tables().into_iter().map(read_affinity_term_table).collect_vec();
         let pods = keys.read_and_record_toml_line("pods");
         ParsedPodPlacement {
             node_selector: parse_string_or_array(&keys.read_and_record_toml_line("node_selector")),
@@ -75,7 +76,7 @@ impl ParsedPodPlacement {
                 .iter()
                 .filter_map(Item::string)
                 .map(str::to_owned)
-                .collect(),
+                .collect_vec(),
             preempts: keys.read_and_record_toml_line("preempts").bool().unwrap_or(true),
             do_not_disrupt: read_do_not_disrupt(&keys.read_and_record_toml_line("do_not_disrupt")),
             safe_to_evict: keys.read_and_record_toml_line("safe_to_evict").bool(),
@@ -86,8 +87,8 @@ impl ParsedPodPlacement {
                 .tables()
                 .into_iter()
                 .map(read_spread_constraint)
-                .collect(),
-            pods: pods.items().iter().filter_map(read_initial_pod).collect(),
+                .collect_vec(),
+            pods: pods.items().iter().filter_map(read_initial_pod).collect_vec(),
             pods_location: pods.place(),
             toml_lines: keys.toml_lines,
         }
@@ -104,7 +105,7 @@ fn read_do_not_disrupt(item: &Item<'_>) -> Option<DoNotDisrupt> {
 }
 
 fn read_topology_term(reader: &mut Reader<'_>) -> ParsedTopologyTerm {
-    let apps = reader.required("apps").items().iter().filter_map(NameReference::read).collect();
+    let apps = reader.required("apps").items().iter().filter_map(NameReference::read).collect_vec();
     ParsedTopologyTerm { apps, topology: reader.required("topology").string().unwrap_or_default().to_owned() }
 }
 

@@ -1,13 +1,10 @@
 //! Reads `[[subnet]]`.
 
-use std::collections::BTreeMap;
-
 use super::NameReference;
-use crate::base::CollectBTreeMap;
+use crate::base::Collect;
 use crate::config::printed::printed_value;
 use crate::config::{Item, Problem, code};
 use crate::scenario::context::ReadContext;
-use crate::world::ids::PoolId;
 use crate::world::spec::{Spec, Subnet};
 
 /// The number of IPv4 addresses, which bounds the size of a subnet.
@@ -16,7 +13,7 @@ pub(super) const MAX_SUBNET_IP_ADDRESSES: u64 = 1 << 32;
 /// Reads all `[[subnet]]` tables.
 pub(in crate::scenario) fn read_subnets(ctx: &mut ReadContext<'_>, item: &Item<'_>, spec: &Spec) -> Vec<Subnet> {
     let mut subnets: Vec<Subnet> = Vec::new();
-    let pools: BTreeMap<&str, PoolId> = spec.pools.entries().map(|(id, pool)| (pool.name.as_str(), id)).collect_map();
+    let pools = spec.pools.entries().map(|(id, pool)| (pool.name.as_str(), id)).collect_map();
     for mut reader in item.tables() {
         ctx.resolved_toml.write_table_header("[[subnet]]");
         let [name, addresses, per_node] = ["name", "addresses", "per_node"].map(|key| {
@@ -31,7 +28,7 @@ pub(in crate::scenario) fn read_subnets(ctx: &mut ReadContext<'_>, item: &Item<'
             let pool = NameReference { name: key.name.clone(), place: key.place };
             pool.resolve(&pools, "node pool", ctx.problems).zip(amount.u64(1..=MAX_SUBNET_IP_ADDRESSES))
         });
-        let per_node = per_node.collect();
+        let per_node = per_node.collect_vec();
         let (Some(text), Some(size)) = (name.string(), addresses.u64(0..=MAX_SUBNET_IP_ADDRESSES)) else { continue };
         if text.is_empty() || !text.chars().all(|it| it.is_ascii_alphanumeric() || it == '-' || it == '_') {
             name.error(code::VALUE, "a subnet's name must consist of letters, digits, `-` and `_`");

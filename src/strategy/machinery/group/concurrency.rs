@@ -4,7 +4,7 @@
 use std::cell::LazyCell;
 
 use super::GroupUpgrade;
-use crate::base::{Span, Time};
+use crate::base::{Collect, Span, Time};
 use crate::strategy::actor::{NotYet, Poll};
 use crate::strategy::checks::annotations::HonoredAnnotations;
 use crate::strategy::checks::pdb_checks;
@@ -57,8 +57,7 @@ impl GroupUpgrade {
     /// Counts the group's nodes that are not Ready, excluding those being upgraded.
     fn unready_node_count(&self, turn: &Turn<'_, '_>) -> usize {
         let own: LazyCell<Vec<NodeId>, _> = LazyCell::new(|| {
-            let mut own: Vec<NodeId> =
-                self.running.iter().flat_map(|unit| unit.original_and_replacement(turn)).collect();
+            let mut own = self.running.iter().flat_map(|unit| unit.original_and_replacement(turn)).collect_vec();
             own.sort_unstable();
             own
         });

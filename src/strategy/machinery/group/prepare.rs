@@ -2,6 +2,7 @@
 //! nodes.
 
 use super::{GroupState, GroupUpgrade};
+use crate::base::Collect;
 use crate::strategy::machinery::arrival::Machine;
 use crate::strategy::machinery::command_batch::CommandBatch;
 use crate::strategy::machinery::condition::not_launched_reason;
@@ -37,7 +38,7 @@ impl GroupUpgrade {
         } else {
             surge::surge_node_count(asked.by, self.initial_size, old, self.group.zones(turn.seen))
         };
-        self.surge_nodes = self.leftover_surge_nodes.drain(..).map(Machine::Here).collect();
+        self.surge_nodes = self.leftover_surge_nodes.drain(..).map(Machine::Here).collect_vec();
         let missing = count.saturating_sub(self.surplus_instances.max(self.surge_nodes.len()));
         self.surge_nodes.extend(surge::launch_surge_nodes(self.group, missing, &mut self.claimed_slots, turn));
         turn.begin(self.group.unit(), StepPhase::SurgeWait);
@@ -81,7 +82,7 @@ impl GroupUpgrade {
         if !self.surge_nodes.iter().all(decided) {
             return None;
         }
-        let mut there: Vec<NodeId> = self.surge_nodes.iter().filter_map(|machine| machine.node(seen)).collect();
+        let mut there = self.surge_nodes.iter().filter_map(|machine| machine.node(seen)).collect_vec();
         for launch in self.surge_nodes.iter().filter_map(|machine| machine.refused(seen)) {
             if let Some(pool) = launch.pool {
                 turn.give(Command::Forgo { pool, slot: launch.slot });
@@ -92,7 +93,7 @@ impl GroupUpgrade {
             turn.give(Command::Retire(node));
         }
         self.lacks_surge_capacity = true;
-        self.surge_nodes = there.into_iter().map(Machine::Here).collect();
+        self.surge_nodes = there.into_iter().map(Machine::Here).collect_vec();
         if self.surge_nodes.is_empty() {
             return Some(why);
         }
@@ -108,7 +109,7 @@ impl GroupUpgrade {
             Premark::Cordon => CommandBatch::for_nodes(nodes, Command::Cordon, turn),
             Premark::CordonAndExclude => {
                 let both = |node: &NodeId| [Command::Cordon(*node), Command::ExcludeFromBalancers(*node)];
-                CommandBatch::new(nodes.iter().flat_map(both).collect(), turn)
+                CommandBatch::new(nodes.iter().flat_map(both).collect_vec(), turn)
             }
         };
         turn.begin(self.group.unit(), StepPhase::Premarked);

@@ -1,6 +1,7 @@
 //! The states of a node group that is rolling back.
 
 use super::{GroupAbortReason, GroupState, GroupUpgrade};
+use crate::base::Collect;
 use crate::strategy::machinery::arrival::Group;
 use crate::strategy::machinery::command_batch::CommandBatch;
 use crate::strategy::machinery::node_upgrade::NodeUpgrade;
@@ -48,7 +49,7 @@ impl GroupUpgrade {
         let new: Vec<NodeId> = match self.group {
             Group::Masters => rollback_steps::revert_control_plane_template(turn),
             Group::Workers(_) | Group::AllWorkers | Group::Everything => {
-                self.surge_nodes.iter().filter_map(|machine| machine.node(turn.seen)).collect()
+                self.surge_nodes.iter().filter_map(|machine| machine.node(turn.seen)).collect_vec()
             }
         };
         let orders = if self.group == Group::Masters {

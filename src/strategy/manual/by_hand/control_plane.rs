@@ -1,7 +1,7 @@
 //! Restarts one control-plane node: stops its four processes, waits, starts them again and pauses.
 
 use super::ScriptSettings;
-use crate::base::{Id, Span, Time};
+use crate::base::{Collect, Id, Span, Time};
 use crate::strategy::actor::{NotYet, Poll};
 use crate::strategy::shell::CommandStartupDelay;
 use crate::strategy::turn::Turn;
@@ -102,7 +102,7 @@ impl ControlPlaneRestart {
                 RestartState::AwaitingExit { stopped, since: now }
             }
             RestartState::AwaitingExit { stopped, since } => {
-                let rest: Vec<MasterProcess> = self.processes_still_running(stopped, turn).collect();
+                let rest = self.processes_still_running(stopped, turn).collect_vec();
                 if !rest.is_empty() && now < since + settings.control_plane_exit_timeout {
                     return None;
                 }

@@ -7,7 +7,7 @@
 mod control_plane;
 mod worker;
 
-use crate::base::{DynSort, Span};
+use crate::base::{Collect, DynSort, Span};
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::engine::Dist;
 use crate::strategy::actor::{Actor, Orders, Wait};
@@ -248,7 +248,7 @@ impl RestartScript {
     /// Lists the nodes to process, reversed for use as a stack: control-plane nodes, then each pool's workers, both in
     /// the order of their numbers.
     fn plan_restarts(&self, cluster_view: &Reported<'_>) -> Vec<NodeRestart> {
-        let mut machines: Vec<_> = cluster_view.instances().filter(|(_, machine)| machine.running).collect();
+        let mut machines = cluster_view.instances().filter(|(_, machine)| machine.running).collect_vec();
         machines.dyn_sort_by_key(|(node, machine)| (machine.pool, machine.slot, *node));
         let turn =
             |(node, machine): (_, &crate::world::messages::reported::Instance)| match (machine.master, machine.pool) {
@@ -258,7 +258,7 @@ impl RestartScript {
                     .then(|| NodeRestart::Worker(WorkerRestart::new(node, machine.label.clone()))),
                 (None, None) => None,
             };
-        machines.into_iter().rev().filter_map(turn).collect()
+        machines.into_iter().rev().filter_map(turn).collect_vec()
     }
 
     fn advance_restarts(&mut self, turn: &mut Turn<'_, '_>) {

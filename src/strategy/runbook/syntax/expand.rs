@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::lexer::{LINE_CONTINUATION, Word, WordPart, is_variable_name};
 use super::parser::{ForLoop, ShellCommand, Statement, parse};
 use super::{FaultCommand, Runbook, Step, SyntaxError};
-use crate::base::{DynSort, Id};
+use crate::base::{Collect, DynSort, Id};
 use crate::config::escape::shell_quote;
 use crate::strategy::runbook::tools::{self, RunbookAction, UsageError};
 use crate::world::ids::FaultId;
@@ -124,7 +124,7 @@ impl RunbookExpander {
             );
         }
         // The body of an invalid loop is still checked, once.
-        let items: Vec<Option<String>> = items.map_or(vec![None], |items| items.into_iter().map(Some).collect());
+        let items: Vec<Option<String>> = items.map_or(vec![None], |items| items.into_iter().map(Some).collect_vec());
         let count = items.len();
         for (index, item) in items.into_iter().enumerate() {
             if !self.try_count_expanded_bytes(EXPANSION_OVERHEAD_BYTES_PER_COMMAND, for_loop.line) {
@@ -220,7 +220,7 @@ impl RunbookExpander {
         may_fail: bool,
     ) -> Result<(), UsageError> {
         let Some((program, arguments)) = words.split_first() else { return Ok(()) };
-        let words: Vec<String> = words.iter().map(|word| word.replace(LINE_CONTINUATION, "")).collect();
+        let words = words.iter().map(|word| word.replace(LINE_CONTINUATION, "")).collect_vec();
         let (name, action) = match program.as_str() {
             "set" => return check_shell_options(arguments),
             "ssh" => return self.expand_ssh(arguments, at, shell, may_fail),
@@ -246,7 +246,7 @@ impl RunbookExpander {
         // A `fault` command is a simulator directive, so it does not run on the node of an open `ssh` session.
         let host = shell.host.clone().filter(|_| !matches!(action, RunbookAction::Fault(_)));
         let prefix = host.iter().flat_map(|host| ["ssh", host]);
-        let text: Vec<String> = prefix.chain(words.iter().map(String::as_str)).map(shell_quote).collect();
+        let text = prefix.chain(words.iter().map(String::as_str)).map(shell_quote).collect_vec();
         let (line, end, text) = (at.line, at.end_offset, text.join(" "));
         self.runbook.steps.push(Step { line, end_offset: end, name, text, host, action, next_step_on_failure: None });
         if ends_session {

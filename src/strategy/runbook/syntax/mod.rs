@@ -8,6 +8,7 @@ mod parser;
 use std::ops::Range;
 
 use super::tools::RunbookAction;
+use crate::base::Collect;
 
 /// The largest runbook, in bytes.
 pub(crate) const MAX_RUNBOOK_BYTES: usize = 1 << 20;
@@ -86,5 +87,5 @@ impl Runbook {
 pub(crate) fn statement_ranges(text: &str) -> Option<Vec<Range<usize>>> {
     let mut errors = Vec::new();
     let ranges = parser::parse(text, 1, &mut errors).into_iter().map(|statement| statement.range);
-    errors.iter().all(|error| !error.is_incomplete).then(|| ranges.collect())
+    errors.iter().all(|error| !error.is_incomplete).then(|| ranges.collect_vec())
 }

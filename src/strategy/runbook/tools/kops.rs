@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::arguments::{Arguments, UsageError, parse_version};
-use crate::base::{Span, Time, Version};
+use crate::base::{Collect, Span, Time, Version};
 use crate::strategy::actor::NotYet;
 use crate::strategy::checks::validation::{RelevantInstanceGroups, first_validation_failure};
 use crate::strategy::hops::each_minor;
@@ -55,7 +55,7 @@ pub(super) fn parse(arguments: &mut Arguments) -> Result<KopsCommand, UsageError
         "set" => {
             let operands = arguments.take_operands(1..=2, "spec.kubernetesVersion=VERSION")?;
             KopsCommand::SetVersion(parse_version_assignment(
-                &operands.into_iter().filter(|word| word.contains('=')).collect::<Vec<_>>(),
+                &operands.into_iter().filter(|word| word.contains('=')).collect_vec(),
             )?)
         }
         "upgrade" => KopsCommand::Upgrade {
@@ -92,7 +92,7 @@ fn parse_version_assignment(assignments: &[String]) -> Result<Version, UsageErro
 }
 
 fn parse_rolling_update_flags(arguments: &mut Arguments) -> Result<RollingUpdateOptions, UsageError> {
-    let split = |values: Vec<String>| values.iter().flat_map(|it| it.split(',')).map(str::to_owned).collect::<Vec<_>>();
+    let split = |values: Vec<String>| values.iter().flat_map(|it| it.split(',')).map(str::to_owned).collect_vec();
     let (mut control_plane, mut workers) = (false, false);
     for role in split(arguments.take_flag_values(&["--instance-group-roles"])?) {
         match role.to_lowercase().as_str() {
@@ -334,7 +334,7 @@ fn start_rolling_update(
         node.map_or(name, |(node, _)| &seen.instance(node).label).clone()
     };
     let options = RollingUpdateOptions {
-        instance_groups: options.instance_groups.iter().map(label).collect(),
+        instance_groups: options.instance_groups.iter().map(label).collect_vec(),
         max_surge: context.config.kops_max_surge,
         max_unavailable: context.config.kops_max_unavailable,
         ..options.clone()

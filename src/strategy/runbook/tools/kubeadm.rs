@@ -4,7 +4,7 @@
 
 use super::NodePackages;
 use super::arguments::{Arguments, UsageError, parse_version};
-use crate::base::Version;
+use crate::base::{Collect, Version};
 use crate::strategy::checks::skew::SkewPolicy;
 use crate::strategy::machinery::SingleNodeStepRunner;
 use crate::strategy::machinery::parts::SERVERS;
@@ -101,7 +101,7 @@ fn run_preflight_checks(
     context.print("[upgrade/preflight] Running preflight checks\n[upgrade] Running cluster health checks");
     let is_ready = |node: &NodeId| seen.node(*node).is_none_or(|object| object.ready == NodeReady::True);
     let unready = control_plane_nodes(seen).map(|(node, _)| node).filter(|node| !is_ready(node));
-    let unready: Vec<&str> = unready.map(|node| node_name(node, seen)).collect();
+    let unready = unready.map(|node| node_name(node, seen)).collect_vec();
     if !unready.is_empty() {
         let message = "[ERROR ControlPlaneNodesReady]: there are NotReady control-planes in the cluster";
         let fix = "wait until every control-plane node is Ready, with `kubectl wait`";

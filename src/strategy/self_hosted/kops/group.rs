@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use super::instance_update::{InstanceUpdate, RollingUpdateError, SelectedInstance};
 use super::settings::Settings;
 use super::validation_loop::ValidationLoop;
-use crate::base::{IntOrPercent, Span, Time};
+use crate::base::{Collect, IntOrPercent, Span, Time};
 use crate::strategy::actor::NotYet;
 use crate::strategy::checks::validation::InstanceGroupKey;
 use crate::strategy::turn::Turn;
@@ -246,7 +246,7 @@ impl InstanceGroupUpdate {
         let done = self.detached.len();
         let until = if self.no_instance_updated && done == 0 { 1 } else { self.surge_count };
         let waiting = self.instances_to_replace.iter().rev().skip(done).take(until - done);
-        for machine in waiting.map(|machine| machine.node).collect::<Vec<_>>() {
+        for machine in waiting.map(|machine| machine.node).collect_vec() {
             self.detached.push(machine);
             if !turn.seen.instance(machine).detached {
                 turn.give(Command::Detach(machine));

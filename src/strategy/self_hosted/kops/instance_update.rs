@@ -6,7 +6,7 @@
 use std::fmt;
 
 use super::settings::Settings;
-use crate::base::{Span, Time};
+use crate::base::{Collect, Span, Time};
 use crate::strategy::actor::{NotYet, Poll};
 use crate::strategy::drain::{Drain, DrainSettings, Drained};
 use crate::strategy::turn::Turn;
@@ -221,7 +221,7 @@ impl InstanceUpdate {
             turn.remark(format!("drain of node {label}: blocked evictions were retried {times}"));
         }
         if !drained.errors.is_empty() {
-            let errors: Vec<String> = drained.errors.iter().map(|error| error.described(turn.seen)).collect();
+            let errors = drained.errors.iter().map(|error| error.described(turn.seen)).collect_vec();
             return self.on_drain_failed(&errors.join(", "), settings, turn);
         }
         self.enter_phase(Some(StepPhase::Detaching), turn);

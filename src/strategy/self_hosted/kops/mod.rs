@@ -16,6 +16,7 @@ mod settings;
 mod tests;
 mod validation_loop;
 
+use crate::base::Collect;
 use crate::config::{Entry, Setting, Values};
 use crate::strategy::actor::Actor;
 use crate::strategy::entry::{StrategyEntry, Target};
@@ -64,7 +65,7 @@ pub(in crate::strategy) fn build_with_pool_overrides<'v>(
     release: KopsReleaseBehavior,
     pools: impl Iterator<Item = (PoolId, &'v Values)>,
 ) -> Box<dyn Actor> {
-    let pools = pools.map(|(pool, own)| (pool, Settings::from_values(own, release))).collect();
+    let pools = pools.map(|(pool, own)| (pool, Settings::from_values(own, release))).collect_map();
     Box::new(RollingUpdate::new(Settings::from_values(values, release)).with_pool_settings(pools))
 }
 

@@ -9,7 +9,7 @@ use super::group::InstanceGroupUpdate;
 use super::instance_update::{RollingUpdateError, SelectedInstance};
 use super::replacement::ReplacementNodeTracker;
 use super::settings::{GroupRoles, Settings};
-use crate::base::{DynSort, Span, Time};
+use crate::base::{Collect, DynSort, Span, Time};
 use crate::strategy::actor::{Actor, NotYet, Orders, Poll, Wait};
 use crate::strategy::checks::validation::InstanceGroupKey;
 use crate::strategy::turn::{OrderNumbers, Turn};
@@ -280,7 +280,7 @@ fn groups_to_update(
     Ok(keys
         .into_iter()
         .filter_map(|(_, name, key)| build_group_update_if_needed(key, name, roll.settings_of(key), cluster_view))
-        .collect())
+        .collect_vec())
 }
 
 fn is_group_selected(key: InstanceGroupKey, roles: GroupRoles, cluster_view: &Reported<'_>) -> bool {
@@ -316,7 +316,7 @@ fn build_group_update_if_needed(
         node_name: machine.label.clone(),
         has_node_object: cluster_view.node(node).is_some(),
     };
-    let selected: Vec<SelectedInstance> = members(false).chain(members(true)).filter(old).map(select).collect();
+    let selected = members(false).chain(members(true)).filter(old).map(select).collect_vec();
     let size = u32::try_from(size).unwrap_or(u32::MAX);
     (!selected.is_empty()).then(|| InstanceGroupUpdate::new(key, name, selected, size, settings))
 }

@@ -1,6 +1,6 @@
 //! The settings of a kOps rolling update, and the release-specific behavior that no flag controls.
 
-use crate::base::{IntOrPercent, Span};
+use crate::base::{Collect, IntOrPercent, Span};
 use crate::config::{Kind, Setting, Values};
 use crate::strategy::start::START;
 
@@ -140,7 +140,7 @@ impl Settings {
             max_unavailable: values.int_or_percent("max_unavailable"),
             drain_and_terminate: values.flag("drain_and_terminate"),
             deregister_control_plane: values.flag("deregister_control_plane"),
-            instance_groups: names.filter(|name| !name.is_empty()).map(str::to_owned).collect(),
+            instance_groups: names.filter(|name| !name.is_empty()).map(str::to_owned).collect_vec(),
             roles: match values.choice("instance_group_roles") {
                 "control-plane" => GroupRoles::ControlPlane,
                 "node" => GroupRoles::Node,

@@ -343,6 +343,7 @@ impl Api {
     }
 
     /// Samples the one-way network delay for the client's current request.
+    #[inline]
     fn sample_network_delay(&self, client: ClientId, ctx: &Ctx<'_>) -> Span {
         let client = &self.clients[client];
         ctx.spec.timings.network.sample(&mut ctx.draw(Purpose::Network, client.name, u64::from(client.requests_sent)))

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::BalancerEvent;
-use crate::base::{IdVec, Name, Span, Time};
+use crate::base::{Collect, IdVec, Name, Span, Time};
 use crate::world::ids::{AppId, NodeId, PodId, PoolId};
 use crate::world::messages::effects::{Ctx, Notice};
 use crate::world::messages::event::Event;
@@ -64,7 +64,7 @@ impl L2AnnouncementState {
         };
         let announcements = &ctx.store.layout().network.announcements;
         L2AnnouncementState {
-            addresses: announcements.iter().map(|(app, spec)| (*app, address(*spec))).collect(),
+            addresses: announcements.iter().map(|(app, spec)| (*app, address(*spec))).collect_map(),
             nodes: IdVec::new(),
             has_cni: !announcements.is_empty() && ctx.spec.apps.iter().any(|app| app.is_cni),
         }

@@ -15,7 +15,7 @@ use l2_announcements::L2AnnouncementState;
 use nodes::{NodeTargets, TargetChange};
 use target_group::{Backend, TargetGroup};
 
-use crate::base::{CopyOnWrite, Id, IdVec, Name, Span, Time, Version};
+use crate::base::{Collect, CopyOnWrite, Id, IdVec, Name, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, ClientId, NodeId, PodId, PoolId};
 use crate::world::messages::effects::{Ctx, Notice, Reply};
@@ -410,7 +410,7 @@ impl Balancer {
         let is_gated =
             |pod: &PodObject| spec.readiness_gate && pod.deleting.is_none() && (pod.ready || pod.phase == Phase::Gated);
         let is_wanted = |pod: &PodId| pods.endpoint(*pod) == Endpoint::Ready || is_gated(&pods.now(*pod));
-        let wanted: BTreeSet<PodId> = ctx.store.pods_of(app).iter().copied().filter(is_wanted).collect();
+        let wanted = ctx.store.pods_of(app).iter().copied().filter(is_wanted).collect_set();
         let mut changes = Vec::new();
         for &pod in wanted.symmetric_difference(&self.desired_pods) {
             let next_index = self.pod_indices.len() as u32;

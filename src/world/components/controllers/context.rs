@@ -70,6 +70,7 @@ impl ControllerContext<'_> {
         ctx.store.pods().at(pod, self.watch_revision).filter(|object| !object.gone)
     }
     /// Returns the Node as seen in the controller manager's cache, if it exists there.
+    #[inline]
     pub(super) fn cached_node<'s>(&self, node: NodeId, ctx: &'s Ctx<'_>) -> Option<&'s NodeObject> {
         ctx.store.nodes().at(node, self.watch_revision).filter(|object| object.exists)
     }

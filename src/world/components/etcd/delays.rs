@@ -127,6 +127,7 @@ impl EtcdSettings {
     }
 
     /// Samples the one-way network delay of a message between two members. Zero if `from == to`.
+    #[inline]
     pub(super) fn network_delay(
         &self,
         ctx: &Ctx<'_>,

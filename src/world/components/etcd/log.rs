@@ -65,16 +65,19 @@ impl RaftLog {
     }
 
     /// Returns the index of the last entry that the member has received by `now`.
+    #[inline]
     pub(super) fn received_index(&self, now: Time) -> LogIndex {
         self.writes.iter().find(|write| write.arrives_at > now).map_or(self.last_index, |write| write.first_index - 1)
     }
 
     /// Returns the index of the last entry that is on disk at `now`.
+    #[inline]
     pub(super) fn durable_index(&self, now: Time) -> LogIndex {
         self.writes.iter().find(|write| write.durable_at > now).map_or(self.last_index, |write| write.first_index - 1)
     }
 
     /// Returns when entry `index` becomes durable, or `Time::NEVER` if the log does not contain it.
+    #[inline]
     pub(super) fn durable_at(&self, index: LogIndex) -> Time {
         if index > self.last_index {
             return Time::NEVER;
@@ -88,11 +91,13 @@ impl RaftLog {
     }
 
     /// Returns when the most recently appended entry becomes durable.
+    #[inline]
     pub(super) fn last_durable_at(&self) -> Time {
         self.writes.last().map_or(Time::ZERO, |write| write.durable_at)
     }
 
     /// Returns the term of entry `index`, or `None` if the log does not contain it. Index 0 has term 0.
+    #[inline]
     pub(super) fn term_at(&self, index: LogIndex) -> Option<Term> {
         match index {
             0 => Some(0),
@@ -103,12 +108,14 @@ impl RaftLog {
 
     /// Returns the term and index of the last entry received by `now`. Voters compare this pair to decide whether a
     /// candidate's log is up to date.
+    #[inline]
     pub(super) fn last_term_and_index(&self, now: Time) -> (Term, LogIndex) {
         let last = self.received_index(now);
         (self.term_at(last).unwrap_or(0), last)
     }
 
     /// Appends one entry and returns its index.
+    #[inline]
     pub(super) fn append(&mut self, term: Term, arrives_at: Time, durable_at: Time) -> LogIndex {
         self.last_index += 1;
         if self.term_ranges.last().is_none_or(|run| run.term != term) {
@@ -132,12 +139,14 @@ impl RaftLog {
 
     /// Discards the timing records of entries that are already durable. Keeps the newest, because its arrival may be
     /// the last contact with the leader.
+    #[inline]
     pub(super) fn prune_write_times(&mut self, now: Time) {
         drop_done_items_but_last(&mut self.writes, |write| write.durable_at <= now);
     }
 
     /// Extends this log to `upto` if `other` merely continues it in the same term, and returns whether it did. Records
     /// no write times, so use it only for logs that never crash.
+    #[inline]
     pub(super) fn extend_in_same_term(&mut self, other: &RaftLog, upto: LogIndex) -> bool {
         let goes_on = self.term_ranges == other.term_ranges && (self.last_index..=other.last_index).contains(&upto);
         if goes_on {
@@ -171,6 +180,7 @@ impl RaftLog {
     }
 
     /// Returns the last index up to which the two logs are identical.
+    #[inline]
     pub(super) fn common_prefix_end(&self, other: &RaftLog) -> LogIndex {
         let shorter = self.last_index.min(other.last_index);
         let same = self.term_ranges.iter().zip(&other.term_ranges).take_while(|(mine, theirs)| mine == theirs).count();

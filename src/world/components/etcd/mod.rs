@@ -376,6 +376,7 @@ impl Etcd {
         self.config_known_to(member).voter_count() / 2 + 1
     }
 
+    #[inline]
     fn are_connected(&self, a: usize, b: usize) -> bool {
         let (one, other) = (&self.members[a], &self.members[b]);
         let wired = self.has_network_path(a, b) && !one.removed && !other.removed;
@@ -420,6 +421,7 @@ impl Etcd {
     }
 
     /// Returns the member itself if it is the leader, or else the leader whose heartbeats it receives.
+    #[inline]
     fn leader_of(&self, member: usize) -> Option<usize> {
         if self.members[member].is_leader() {
             return Some(member);

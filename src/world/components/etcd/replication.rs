@@ -231,6 +231,7 @@ impl Etcd {
     }
 
     /// Schedules the event for the leader's next commit, unless one is already scheduled.
+    #[inline]
     pub(super) fn schedule_commit(&mut self, leader: usize, ctx: &mut Ctx<'_>) {
         let me = &self.members[leader];
         let Some(leading) = &me.leader_state else { return };

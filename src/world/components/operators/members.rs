@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use super::{QuorumCount, RandomSampler, is_serving_peers};
-use crate::base::{Span, Time};
+use crate::base::{Collect, Span, Time};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::Fact;
@@ -114,7 +114,7 @@ impl Members {
         for member in &mut self.0 {
             member.process.take_if(|process| !is_serving_peers(process.pod, ctx));
         }
-        let known: BTreeSet<PodId> = self.0.iter().filter_map(Member::pod).collect();
+        let known = self.0.iter().filter_map(Member::pod).collect_set();
         let pods = application.workloads().flat_map(|app| ctx.store.pods_of(app)).copied();
         for pod in pods.filter(|pod| !known.contains(pod) && is_serving_peers(*pod, ctx)) {
             self.add_member_process(pod, application, sampler, ctx);

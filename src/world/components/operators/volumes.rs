@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{QuorumCount, RandomSampler, is_serving_peers};
-use crate::base::{Span, Time};
+use crate::base::{Collect, Span, Time};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::spec::{LastCopyPolicy, NodeStorage, OperatorPdb, ReplicatedApp};
@@ -169,7 +169,7 @@ impl ReplicatedVolumes {
                 let is_leaving = |node: NodeId| hosts.0.get(&node).is_some_and(|host| host.is_terminating);
                 let degraded =
                     self.copies_by_volume.iter().flatten().filter(|copy| !copy.is_healthy() || is_leaving(copy.node));
-                let degraded: BTreeSet<NodeId> = degraded.map(|copy| copy.node).collect();
+                let degraded = degraded.map(|copy| copy.node).collect_set();
                 let is_protected = |node: NodeId| degraded.iter().any(|other| *other != node);
                 placed.map(|(pod, node)| PdbDecision { pod, is_protected: is_protected(node) }).collect()
             }
@@ -195,7 +195,7 @@ impl ReplicatedVolumes {
         // forever.
         let users = application.node_storage.iter().flat_map(|storage| &storage.used_by);
         let pods = users.filter(|app| !ctx.spec.apps[**app].is_daemon()).flat_map(|app| ctx.store.pods_of(*app));
-        holding.map(|copy| copy.node).chain(pods.filter_map(|pod| ctx.store.pods().now(*pod).node)).collect()
+        holding.map(|copy| copy.node).chain(pods.filter_map(|pod| ctx.store.pods().now(*pod).node)).collect_set()
     }
 }
 

@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 
 use super::selection::find_nodes;
-use crate::base::Span;
+use crate::base::{Collect, Span};
 use crate::strategy::drain::{Drain, DrainError, DrainSettings, Drained, SkipWait};
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, ExitResult, RunningCommand, StartResult, continue_as_running_command,
@@ -39,7 +39,7 @@ pub(crate) struct CordonOrDrainCommand {
 pub(super) fn parse(arguments: &mut Arguments, verb: &str) -> Result<CordonOrDrainCommand, UsageError> {
     let drain = (verb == "drain").then(|| drain_settings(arguments)).transpose()?;
     let operands = arguments.take_operands(1.., "the names of nodes")?;
-    let nodes = operands.iter().map(|name| name.strip_prefix("node/").unwrap_or(name).to_owned()).collect();
+    let nodes = operands.iter().map(|name| name.strip_prefix("node/").unwrap_or(name).to_owned()).collect_vec();
     Ok(CordonOrDrainCommand { nodes, unschedulable: verb != "uncordon", drain })
 }
 
@@ -179,12 +179,12 @@ impl NodeDrain {
         let on_node = seen.pods_on(self.node).iter().copied();
         for (applies, warning) in DRAIN_WARNINGS {
             let pods = on_node.clone().filter(|pod| applies(&seen.spec.apps[context.workload_of(*pod)]));
-            let names: Vec<String> = pods.map(|pod| context.qualified_pod_name(pod)).collect();
+            let names = pods.map(|pod| context.qualified_pod_name(pod)).collect_vec();
             if !names.is_empty() {
                 context.print(format!("Warning: {warning}: {}", names.join(", ")));
             }
         }
-        let pods: Vec<PodId> = on_node.filter(|pod| !seen.is_of_daemon_set(*pod)).collect();
+        let pods = on_node.filter(|pod| !seen.is_of_daemon_set(*pod)).collect_vec();
         for pod in pods.iter().filter(|_| !self.settings.past_budgets) {
             context.print(format!("evicting pod {}", context.qualified_pod_name(*pod)));
         }
@@ -205,7 +205,7 @@ impl NodeDrain {
         }
         let verb = if self.settings.past_budgets { "deleted" } else { "evicted" };
         let Some(pods) = &mut self.pods else { return };
-        for pod in pods.extract_if(.., |pod| context.actor_context.seen.pod(*pod).is_none()).collect::<Vec<_>>() {
+        for pod in pods.extract_if(.., |pod| context.actor_context.seen.pod(*pod).is_none()).collect_vec() {
             context.print(format!("pod/{} {verb}", context.pod_name(pod)));
         }
     }
@@ -217,8 +217,11 @@ impl NodeDrain {
                 .zip(next.filter_rejection_text_and_pod())
                 .is_some_and(|(one, next)| one.0 == next.0)
         };
-        let errors: Vec<String> =
-            drained.errors.chunk_by(same_filter).map(|errors| self.kubectl_error_message(errors, context)).collect();
+        let errors = drained
+            .errors
+            .chunk_by(same_filter)
+            .map(|errors| self.kubectl_error_message(errors, context))
+            .collect_vec();
         context.print(format!(
             "error: unable to drain node \"{name}\" due to error: {}, continuing command...",
             errors.join(", ")
@@ -241,7 +244,7 @@ impl NodeDrain {
         match errors[0] {
             DrainError::DaemonSet(_) | DrainError::Unmanaged(_) | DrainError::LocalData(_) => {
                 let rejections = || errors.iter().filter_map(DrainError::filter_rejection_text_and_pod);
-                let pods: Vec<String> = rejections().map(|(_, pod)| context.qualified_pod_name(pod)).collect();
+                let pods = rejections().map(|(_, pod)| context.qualified_pod_name(pod)).collect_vec();
                 format!("cannot delete {}: {}", rejections().next().map_or("", |(why, _)| why), pods.join(", "))
             }
             DrainError::Cordon(error) | DrainError::List(error) => CommandError::from_api_error(error).message,

@@ -1,7 +1,7 @@
 //! Simulates `kubectl get`. Prints only the columns for which the simulation has data.
 
 use super::selection::{ObjectSelection, ResourceKind};
-use crate::base::{DynSort, Id, Time};
+use crate::base::{Collect, DynSort, Id, Time};
 use crate::strategy::machinery::rollout::RolloutCounts;
 use crate::strategy::runbook::cluster::{DEFAULT_NAMESPACE, control_plane_nodes};
 use crate::strategy::runbook::context::{CommandContext, CommandError, ExitResult};
@@ -67,15 +67,14 @@ impl GetCommand {
             context.print(format!("No resources found{}", scope.unwrap_or_default()));
         } else {
             let headings = self.headings();
-            let cells = headings.iter().map(|&heading| heading.to_owned()).collect();
+            let cells = headings.iter().map(|&heading| heading.to_owned()).collect_vec();
             let header = TableRow { namespace: "NAMESPACE".to_owned(), name: "NAME".to_owned(), cells };
             let has_namespaces = self.selection.namespace.is_none() && resource != ResourceKind::Node;
             let line = |row: TableRow| {
                 let cells = row.cells.into_iter().take(headings.len());
-                has_namespaces.then_some(row.namespace).into_iter().chain([row.name]).chain(cells).collect()
+                has_namespaces.then_some(row.namespace).into_iter().chain([row.name]).chain(cells).collect_vec()
             };
-            context
-                .print_table(&self.has_header.then_some(header).into_iter().chain(rows).map(line).collect::<Vec<_>>());
+            context.print_table(&self.has_header.then_some(header).into_iter().chain(rows).map(line).collect_vec());
         }
         Ok(())
     }
@@ -96,11 +95,10 @@ impl GetCommand {
         let (selection, spec) = (&self.selection, context.actor_context.seen.spec);
         Ok(match selection.resource {
             ResourceKind::Node => {
-                selection.nodes(context)?.into_iter().filter_map(|node| node_row(node, context)).collect()
+                selection.nodes(context)?.into_iter().filter_map(|node| node_row(node, context)).collect_vec()
             }
             ResourceKind::Pod => {
-                let mut rows: Vec<TableRow> =
-                    selection.pods(context)?.into_iter().map(|pod| pod_row(pod, context)).collect();
+                let mut rows = selection.pods(context)?.into_iter().map(|pod| pod_row(pod, context)).collect_vec();
                 let lists_all = selection.names.is_empty() && selection.workload.is_none();
                 if lists_all && selection.includes_namespace(SYSTEM_NAMESPACE) && !spec.control_plane.managed {
                     rows.extend(static_pod_rows(context));
@@ -108,14 +106,14 @@ impl GetCommand {
                 rows
             }
             ResourceKind::Deployment | ResourceKind::StatefulSet | ResourceKind::DaemonSet => {
-                selection.workloads(context)?.into_iter().map(|app| workload_row(app, context)).collect()
+                selection.workloads(context)?.into_iter().map(|app| workload_row(app, context)).collect_vec()
             }
             ResourceKind::Pdb => {
                 let all = (0..spec.budgets.len())
                     .filter(|index| selection.includes_namespace(pdb_namespace(*index, context)));
                 let picked =
-                    selection.filter_by_names(all.collect(), |index, name| spec.budgets[index].name == name)?;
-                picked.into_iter().map(|index| pdb_row(index, context)).collect()
+                    selection.filter_by_names(all.collect_vec(), |index, name| spec.budgets[index].name == name)?;
+                picked.into_iter().map(|index| pdb_row(index, context)).collect_vec()
             }
         })
     }

@@ -1,5 +1,6 @@
 //! The objects that a kubectl command names, as in `pod web-0`, `deployment/web` or `pods -l app=web`.
 
+use crate::base::Collect;
 use crate::strategy::runbook::cluster::{is_visible_to_operator, visible_nodes};
 use crate::strategy::runbook::context::{CommandContext, CommandError};
 use crate::strategy::runbook::tools::arguments::{Arguments, UsageError};
@@ -99,7 +100,7 @@ impl ObjectSelection {
         let mut operands = arguments.take_operands(1.., "a resource type")?;
         let kind = operands[0].split_once('/').map(|(kind, _)| kind.to_owned()).unwrap_or_else(|| operands.remove(0));
         let Some(&resource) = supported.iter().find(|resource| resource.matches_name(&kind)) else {
-            let supported: Vec<&str> = supported.iter().map(|resource| resource.singular()).collect();
+            let supported = supported.iter().map(|resource| resource.singular()).collect_vec();
             return Err(UsageError::unsupported(&format!("{} {kind}", arguments.command_name), &kind, &supported));
         };
         let name = |word: &String| match word.split_once('/') {
@@ -147,7 +148,7 @@ impl ObjectSelection {
 
     pub(super) fn nodes(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<NodeId>, CommandError> {
         if self.names.is_empty() {
-            Ok(visible_nodes(context.actor_context.seen).collect())
+            Ok(visible_nodes(context.actor_context.seen).collect_vec())
         } else {
             find_nodes(&self.names, context)
         }
@@ -163,7 +164,7 @@ impl ObjectSelection {
             .apps
             .ids()
             .filter(|app| self.includes_namespace(context.namespace_of(*app)));
-        let apps: Vec<AppId> = apps.filter(matches).collect();
+        let apps = apps.filter(matches).collect_vec();
         match self.workload.as_ref().filter(|_| apps.is_empty()) {
             // The selector might match pod labels that are not simulated, so fail instead of selecting nothing.
             Some(name) => {
@@ -191,7 +192,7 @@ impl ObjectSelection {
         let pods = self.matching_workloads(context)?.into_iter().flat_map(|app| seen.store().pods_of(app)).copied();
         let is_called =
             |pod, name: &str| context.pod_name(pod) == name || seen.store().pod_label(pod, seen.spec) == name;
-        self.filter_by_names(pods.filter(is_visible).collect(), is_called)
+        self.filter_by_names(pods.filter(is_visible).collect_vec(), is_called)
     }
 
     /// Like [`ObjectSelection::pods`], but skips the names that no pod has.
@@ -199,7 +200,7 @@ impl ObjectSelection {
         let named = |name: &String| {
             ObjectSelection { names: vec![name.clone()], ..self.clone() }.pods(context).unwrap_or_default()
         };
-        if self.names.is_empty() { self.pods(context) } else { Ok(self.names.iter().flat_map(named).collect()) }
+        if self.names.is_empty() { self.pods(context) } else { Ok(self.names.iter().flat_map(named).collect_vec()) }
     }
 }
 
